@@ -1,7 +1,5 @@
 """Adds the manual to the wheel, because chaosd's messages cite its pages."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import tempfile

@@ -4,8 +4,6 @@ No field has a default, so a new action has to answer every question. What a pod
 :mod:`chaosd.victims.pod.actions`, and which keys a policy takes in :mod:`chaosd.victims.kinds`.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from enum import Enum, auto
 

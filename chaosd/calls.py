@@ -4,8 +4,6 @@ Each class tells the caller whether the request may have taken effect. After Not
 After Unanswered or ServerFault it may have, or still may, so a kill must be fenced.
 """
 
-from __future__ import annotations
-
 from typing import Self
 
 

@@ -5,8 +5,6 @@ may set ``chaosd_context`` and ``chaosd_namespace``. A failed command raises Cha
 chaosd's reasons.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

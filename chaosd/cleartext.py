@@ -1,7 +1,5 @@
 """Where a credential may go without TLS."""
 
-from __future__ import annotations
-
 from ipaddress import IPv6Address, ip_address, ip_network
 
 REFUSAL = (

@@ -1,7 +1,5 @@
 """Durations as people write them: ``90s``, ``1h30m``, ``1.5h``, ``2 days``."""
 
-from __future__ import annotations
-
 import re
 from datetime import timedelta
 from decimal import Decimal

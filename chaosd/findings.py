@@ -1,7 +1,5 @@
 """What ``chaosd risks`` finds. It is apart from the rules because the daemon's state holds it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from datetime import datetime

@@ -6,8 +6,6 @@ sent" from "unanswered". Fencing needs that difference: a kill that was not sent
 that is unanswered may still take effect.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import os

@@ -1,7 +1,5 @@
 """Start HTTP servers, and stop them promptly without leaving a connection open."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import threading

@@ -1,7 +1,5 @@
 """What a kill needs from the process around it: a clock, the configuration file and Events."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Protocol
 

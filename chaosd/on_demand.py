@@ -1,7 +1,5 @@
 """Load a feature's code when it is first needed, on whichever thread needs it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from threading import RLock
 from typing import Generic, TypeVar

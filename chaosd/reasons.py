@@ -6,8 +6,6 @@ row of ``criticalPriority`` says that it is permanent: no kill is planned for su
 the report calls it protected. ``make docs`` writes docs/reasons.md from the rows.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from enum import Enum, StrEnum, auto

@@ -1,7 +1,5 @@
 """Why an attempt killed nothing, in words: the real reason first, then the next step."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain

@@ -1,7 +1,5 @@
 """Format text for people: times, counts, tables and wrapped lines."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Iterable, Sequence

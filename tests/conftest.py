@@ -1,7 +1,5 @@
 """Options and fixtures for all tests."""
 
-from __future__ import annotations
-
 import gc
 import os
 from collections.abc import Iterator

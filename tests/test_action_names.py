@@ -1,7 +1,5 @@
 """Code outside a pod action's own modules asks for its facts, and never for its name."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ import-linter (pyproject.toml) checks which package imports which, and keeps thi
 also indirectly. It can't see names in the standard library, so these tests read the syntax tree.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import sys

@@ -1,7 +1,5 @@
 """The experiment of docs/try.md, run by the real `chaos` against a daemon that kills."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

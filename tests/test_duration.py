@@ -1,7 +1,5 @@
 """Durations: parsing, error hints, and formatting."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import timedelta
 

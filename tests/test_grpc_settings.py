@@ -1,7 +1,5 @@
 """The gRPC settings in the docs are those that the end-to-end tests run."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """One request over real sockets: bounded in time and size, sent once, and no surprises."""
 
-from __future__ import annotations
-
 import itertools
 import socket
 import ssl

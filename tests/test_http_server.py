@@ -1,7 +1,5 @@
 """How chaosd's HTTP servers shut down."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What the docs of the last release teach still works: its examples, chart values and plug-ins."""
 
-from __future__ import annotations
-
 import re
 import runpy
 from datetime import timedelta

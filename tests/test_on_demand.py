@@ -1,7 +1,5 @@
 """A feature is built once, whichever threads ask for it."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from threading import Barrier
 

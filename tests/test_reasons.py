@@ -1,7 +1,5 @@
 """Each skip reason has one row, and everything that speaks of the reason goes by it."""
 
-from __future__ import annotations
-
 import json
 import os
 import pickle

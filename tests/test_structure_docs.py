@@ -1,7 +1,5 @@
 """The picture of the structure and the map of the code name what exists, in its real order."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

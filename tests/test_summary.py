@@ -1,7 +1,5 @@
 """The last lines of `make test`."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

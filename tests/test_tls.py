@@ -1,7 +1,5 @@
 """TLS contexts from files that rotate, break and expire."""
 
-from __future__ import annotations
-
 import os
 import ssl
 from pathlib import Path

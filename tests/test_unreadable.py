@@ -1,7 +1,5 @@
 """Text from outside that breaks a decoder gets the same answer as any other unreadable text."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 

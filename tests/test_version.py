@@ -1,7 +1,5 @@
 """The package, the chart, the command and the examples have one version."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

@@ -6,8 +6,6 @@ lists of many thousands of pods. Here msgspec decodes only the fields that :mod:
 declares.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """The API server's clock. chaosd uses no other, so a wrong clock on a node does no harm."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Read workloads, pods and nodes, and evict, delete, fence and taint them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Read the ConfigMap from which the kubelet writes the configuration file in chaosd's pod."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import PurePosixPath

@@ -3,8 +3,6 @@
 https://kubernetes.io/docs/concepts/overview/kubernetes-api/#discovery-api
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.api_client.api import JSON, Api

@@ -1,7 +1,5 @@
 """The ConfigMaps and the Lease that chaosd keeps in its own namespace."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any

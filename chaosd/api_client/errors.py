@@ -1,7 +1,5 @@
 """Turn the API server's error responses into exceptions."""
 
-from __future__ import annotations
-
 import re
 
 import msgspec

@@ -1,7 +1,5 @@
 """Create Kubernetes Events."""
 
-from __future__ import annotations
-
 from datetime import UTC
 
 from chaosd.api_client import resources

@@ -1,7 +1,5 @@
 """Get credentials from a kubeconfig's ``exec`` plugin."""
 
-from __future__ import annotations
-
 import base64
 import math
 import os

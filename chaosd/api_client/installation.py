@@ -1,7 +1,5 @@
 """Find the configuration of an installation of chaosd, in a cluster or in its manifests."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import PurePosixPath
 from typing import Annotated, TypeVar

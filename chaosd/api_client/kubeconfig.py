@@ -4,8 +4,6 @@ The official client's loader ignores impersonation, writes keys to temporary fil
 times a plugin out. https://kubernetes.io/docs/reference/config-api/kubeconfig.v1/
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Parses the YAML or JSON of a kubeconfig, for reading it and for saving tokens in it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import yaml

@@ -1,7 +1,5 @@
 """All objects of one kind in little memory, selected as the API server would select them."""
 
-from __future__ import annotations
-
 import re
 import zlib
 from collections.abc import Iterable, Iterator, Sequence

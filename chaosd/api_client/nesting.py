@@ -4,8 +4,6 @@ The API server takes 10,000 levels, in a custom spec or in managedFields. A deco
 into the fields that it skips, so one such object would fail every list that it is in.
 """
 
-from __future__ import annotations
-
 import re
 
 _MAX_DEPTH = 100

@@ -6,8 +6,6 @@ package is created as importlib's documentation shows, and its ``__init__`` is p
 still use all of it.
 """
 
-from __future__ import annotations
-
 import sys
 from functools import partial
 from importlib import import_module

@@ -4,8 +4,6 @@ The official client's version has no timeout, and hides the cause of errors. Sou
 plugin/pkg/client/auth/oidc in client-go.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import shutil

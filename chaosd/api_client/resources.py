@@ -1,7 +1,5 @@
 """The API paths of the kinds of objects that chaosd reads or writes."""
 
-from __future__ import annotations
-
 from urllib.parse import quote
 
 from msgspec import Struct

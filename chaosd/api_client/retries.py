@@ -1,7 +1,5 @@
 """Retry a read after a 429, a server error or a lost answer."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Callable

@@ -5,8 +5,6 @@ same code for hundreds. So the first reads of a kind go to the API server, and t
 answered here, once a list is the cheaper way. Nothing that kills may use this: it never rereads.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass

@@ -11,8 +11,6 @@ too. :mod:`chaosd.api_client.kubeconfig` says why its loader isn't used, and
 :mod:`chaosd.api_client.api` why its models aren't.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import ssl
@@ -485,7 +483,7 @@ def _is_missing(path: str) -> bool:
     """
     try:
         os.stat(path)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return True
     return False
 

@@ -3,8 +3,6 @@
 Slow imports (Kubernetes, the daemon) wait until they are needed. Rules belong in lower packages.
 """
 
-from __future__ import annotations
-
 import gc
 
 # Objects created by imports are rarely garbage, and scanning them takes a tenth of startup.

@@ -1,7 +1,5 @@
 """``chaosd attempt``: ask the leader for one attempt, through the ledger."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 import typer

@@ -1,7 +1,5 @@
 """``chaosd check-backup``."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Iterator

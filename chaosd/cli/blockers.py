@@ -1,7 +1,5 @@
 """``chaosd blockers``: what will block the next node upgrade. It needs nothing installed."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from pathlib import Path

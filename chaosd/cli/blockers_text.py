@@ -1,7 +1,5 @@
 """Which blockers the text of ``chaosd blockers`` shows: the worst of each of its sections."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import inf
 from operator import attrgetter

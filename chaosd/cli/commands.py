@@ -1,7 +1,5 @@
 """The table of commands. A command's module is imported only when that command is used."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from importlib import import_module
 from inspect import getdoc

@@ -4,8 +4,6 @@ It is not a public interface. ``announce`` runs first, in an init container, so 
 never gets to the end of ``run`` counts as a failed drill.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Annotated, TypeVar

@@ -1,7 +1,5 @@
 """``chaosd explain``: what could be killed, and why not."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from typing import Annotated

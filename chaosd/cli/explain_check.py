@@ -1,7 +1,5 @@
 """``chaosd explain WORKLOAD --check``: send the test requests of a kill, and kill nothing."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 
 from msgspec.structs import replace

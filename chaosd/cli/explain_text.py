@@ -1,7 +1,5 @@
 """Fit an explanation into a screen or two."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from datetime import datetime

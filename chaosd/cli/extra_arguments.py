@@ -1,7 +1,5 @@
 """Suggest the right command line when a command gets too many arguments."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from typing import Any

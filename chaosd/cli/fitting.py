@@ -1,7 +1,5 @@
 """Keep a command's text within two screens, whatever the size of the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from heapq import nlargest

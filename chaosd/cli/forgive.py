@@ -1,7 +1,5 @@
 """``chaosd forgive``: withdraw a workload's failures, and allow its kills again."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """What people type because kubectl takes it: accept it, or name the command that works."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Collection, Iterator, Mapping

@@ -1,7 +1,5 @@
 """``chaosd halt``. It loads little before it writes the halt."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """Commands that correct a command line, and whose help shows no ``<bool>`` after a flag."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from typer.core import TyperCommand, TyperGroup, TyperOption

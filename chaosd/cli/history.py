@@ -1,7 +1,5 @@
 """The commands that read past kills: ``chaosd history`` and ``chaosd report``."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """Settings of the whole process that make chaosd start and exit sooner."""
 
-from __future__ import annotations
-
 import atexit
 import gc
 import os

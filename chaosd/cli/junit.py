@@ -1,7 +1,5 @@
 """Write one test's result as JUnit XML, which CI systems show."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from datetime import datetime

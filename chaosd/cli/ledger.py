@@ -1,7 +1,5 @@
 """``chaosd ledger show``, ``init`` and ``repair``."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator
 from typing import Annotated, TypeVar

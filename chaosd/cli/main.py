@@ -1,7 +1,5 @@
 """The ``chaosd`` program: its commands, and how errors become exit codes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Annotated, Any

@@ -1,7 +1,5 @@
 """Find the pages of the manual."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 

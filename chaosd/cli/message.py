@@ -1,7 +1,5 @@
 """``chaosd message``: send a test message."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import typer

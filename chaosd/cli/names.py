@@ -1,7 +1,5 @@
 """The workload that a command changes something about."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from chaosd.calls import CallFailed

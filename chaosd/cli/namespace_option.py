@@ -1,7 +1,5 @@
 """``-n`` names chaosd's namespace. Where chaosd isn't, people mean it as in kubectl."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -66,7 +64,7 @@ def _lacks_chaosd(session: Session, default: Session) -> bool:
         return False
     try:
         read_installed(access.api, access.namespace)
-    except (NotInstalled, Forbidden):
+    except NotInstalled, Forbidden:
         return True
     return False
 

@@ -1,7 +1,5 @@
 """Options and arguments that several commands share."""
 
-from __future__ import annotations
-
 import math
 from pathlib import Path
 from typing import Annotated, Literal, TypeVar
@@ -38,7 +36,7 @@ def _require_file(context: typer.Context, file: Path | None) -> Path | None:
     if file and context.info_name not in ("halt", "undo"):
         try:
             file.stat()
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             raise typer.BadParameter(f"there is no file {file}") from None
         except OSError as error:
             raise typer.BadParameter(f"can't read {file}: {error.strerror}") from None

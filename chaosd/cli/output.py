@@ -1,7 +1,5 @@
 """What commands print, and how they fail."""
 
-from __future__ import annotations
-
 import io
 import os
 import re

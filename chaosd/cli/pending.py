@@ -4,8 +4,6 @@ The kubelet updates a mounted file late. The daemon kills nothing meanwhile, and
 This note adds what the change will do.
 """
 
-from __future__ import annotations
-
 import os
 
 from chaosd.api_client.installation import Installed, NotInstalled, read_installed
@@ -25,7 +23,7 @@ def describe_pending_change(session: Session, leader_fingerprint: str | None) ->
         return ""  # a local file, not the mounted ConfigMap
     try:
         installed = read_installed(session.access.api, session.access.namespace)
-    except (NotInstalled, CallFailed):
+    except NotInstalled, CallFailed:
         installed = None
     if file:
         content = read_file(file)

@@ -1,7 +1,5 @@
 """Read a configuration from standard input: by itself, or from the manifests that install it."""
 
-from __future__ import annotations
-
 import io
 import os
 import re

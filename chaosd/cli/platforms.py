@@ -1,7 +1,5 @@
 """Recognize a cluster's platform for ``chaosd check --cluster``, and say what works there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ With cgroup v2, Kubernetes kills every process of a container that passes its li
 must end before that. This module uses only the standard library, like ``start``.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import signal
@@ -37,7 +35,7 @@ def read_memory_limit(cgroup: str = CGROUP) -> int | None:
         try:
             with open(f"{cgroup}/{name}", "rb") as file:
                 limit = int(file.read())
-        except (OSError, ValueError):  # cgroup v2 writes "max"
+        except OSError, ValueError:  # cgroup v2 writes "max"
             continue
         return limit if limit < _UNLIMITED_BYTES else None
     return None

@@ -1,7 +1,5 @@
 """Ask the leader for one attempt through the ledger, and describe its answer."""
 
-from __future__ import annotations
-
 import secrets
 from datetime import timedelta
 
@@ -138,7 +136,7 @@ def cancel(session: Session, request: Request) -> bool:
     """Cancel a request unless its kill has begun. Returns whether that is certain."""
     try:
         ledger = session.store.change(lambda ledger: cancel_request(ledger, request, SKIPPED))
-    except (CallFailed, LedgerUnusable):
+    except CallFailed, LedgerUnusable:
         return False
     return not isinstance(ledger, Refusal) and ledger.requests.get(request.id, request).reasons == (
         CANCELLED,

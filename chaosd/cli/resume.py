@@ -1,7 +1,5 @@
 """``chaosd resume``."""
 
-from __future__ import annotations
-
 from chaosd.cli.options import PolicyName
 from chaosd.cli.output import InvalidConfigError, note
 from chaosd.cli.session import Session, command

@@ -1,7 +1,5 @@
 """``chaosd risks``: what a kill or a drain would take down. It needs nothing installed."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """``chaosd run``, the daemon, and ``chaosd sandbox``, the daemon in a simulated cluster."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Annotated, Literal

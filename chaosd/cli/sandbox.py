@@ -1,7 +1,5 @@
 """The sandbox: the real daemon and a simulated cluster, both in this process."""
 
-from __future__ import annotations
-
 import json
 import secrets
 from collections.abc import Callable

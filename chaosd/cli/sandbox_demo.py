@@ -1,7 +1,5 @@
 """``chaosd sandbox --demo``: one story. It asks for each kill, and the daemon gives the result."""
 
-from __future__ import annotations
-
 import math
 import sys
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The etcd program of ``chaosd sandbox --scenario etcd``: finding it, and when it doesn't start."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

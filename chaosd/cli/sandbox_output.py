@@ -1,7 +1,5 @@
 """What a demo prints instead of a log: the accounts of kills, and the report."""
 
-from __future__ import annotations
-
 import io
 
 from chaosd.cli import history

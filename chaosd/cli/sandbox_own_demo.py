@@ -1,7 +1,5 @@
 """``chaosd sandbox --demo --file``: print what a user's policies do, until five recoveries."""
 
-from __future__ import annotations
-
 import io
 from datetime import timedelta
 from threading import Event

@@ -1,7 +1,5 @@
 """Run ``chaosd sandbox``: start it, print its addresses, and wait until it ends."""
 
-from __future__ import annotations
-
 import errno
 import signal
 from contextlib import suppress

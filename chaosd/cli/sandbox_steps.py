@@ -1,7 +1,5 @@
 """What a user does in the demo. Each step waits for its result, and time passes only meanwhile."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from itertools import count

@@ -1,7 +1,5 @@
 """``chaosd sandbox --scenario try``: the shop without a daemon, which ``chaosd try`` would find."""
 
-from __future__ import annotations
-
 import secrets
 import sys
 from datetime import UTC, datetime

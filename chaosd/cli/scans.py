@@ -1,7 +1,5 @@
 """What ``chaosd risks`` and ``chaosd blockers`` share: options, and when a gap is a failure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """``chaosd schema``."""
 
-from __future__ import annotations
-
 import json
 
 import typer

@@ -4,8 +4,6 @@ Each is loaded on first use, from the options that all commands share. So are th
 behind them: `risks --file` needs neither, and a halt is written before any configuration is read.
 """
 
-from __future__ import annotations
-
 import getpass
 import inspect
 import io
@@ -401,7 +399,7 @@ def poll(step: Callable[[], T], describe_wait: Callable[[T], str | None], timeou
     while True:
         try:
             result = step()
-        except (Forbidden, Invalid, NotFound):
+        except Forbidden, Invalid, NotFound:
             raise
         except CallFailed as error:
             if time.monotonic() > deadline:
@@ -424,6 +422,6 @@ def identify_user(environ: Mapping[str, str] = os.environ) -> str:
         return f"pod {host}"
     try:
         user = environ.get("USER") or getpass.getuser()
-    except (OSError, KeyError):
+    except OSError, KeyError:
         user = "somebody"  # a user ID without a name
     return f"{user}@{host}"

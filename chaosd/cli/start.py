@@ -5,8 +5,6 @@ people run them at once. Most of a small command's memory goes to its imports, s
 only the standard library, and imports the commands after the wait.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

@@ -1,7 +1,5 @@
 """``chaosd status``, once or until Ctrl-C."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The part of ``chaosd undo`` that lists and ends freezes and cuts."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
 from functools import partial

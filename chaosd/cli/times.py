@@ -1,7 +1,5 @@
 """Parse times given on the command line."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
 

@@ -1,7 +1,5 @@
 """``chaosd try``: one eviction from this machine, with nothing installed in the cluster."""
 
-from __future__ import annotations
-
 import secrets
 import shlex
 import sys

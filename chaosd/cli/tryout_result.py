@@ -1,7 +1,5 @@
 """The result of ``chaosd try``: that of ``attempt --verdict``, with steps that need no daemon."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Wait until other kills have made room for the attempt of a pipeline."""
 
-from __future__ import annotations
-
 import time
 
 from chaosd.cli.requests import Answer

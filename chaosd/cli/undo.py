@@ -1,7 +1,5 @@
 """``chaosd undo``: return nodes to service, and thaw frozen pods."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial

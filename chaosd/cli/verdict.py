@@ -1,7 +1,5 @@
 """``chaosd attempt --verdict``: wait for what the kill shows, and tell a pipeline."""
 
-from __future__ import annotations
-
 import math
 import time
 from datetime import datetime, timedelta
@@ -263,9 +261,9 @@ class _Wait:
         self.state = judge_answer(self.answer, request.at, has_service_check=False)
         try:
             note(post(self._session, request))
-        except (Unanswered, ServerFault):
+        except Unanswered, ServerFault:
             raise
-        except (CallFailed, Failed, LedgerUnusable):
+        except CallFailed, Failed, LedgerUnusable:
             self.state = unposted
             raise
 

@@ -1,7 +1,5 @@
 """``chaosd --version``. It needs only the standard library."""
 
-from __future__ import annotations
-
 
 def print_version() -> None:
     """Print the program's name and version."""

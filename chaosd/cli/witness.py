@@ -1,7 +1,5 @@
 """``chaosd witness``: run a ready-made witness beside a database."""
 
-from __future__ import annotations
-
 import os
 import secrets
 from collections.abc import Iterator

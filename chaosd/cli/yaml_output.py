@@ -1,7 +1,5 @@
 """``--output yaml``: the JSON document of a command, written as YAML."""
 
-from __future__ import annotations
-
 import sys
 
 import msgspec

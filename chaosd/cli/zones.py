@@ -1,7 +1,5 @@
 """``chaosd risks --zone``: what would happen if a zone failed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import typer

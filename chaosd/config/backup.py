@@ -1,7 +1,5 @@
 """The keys that tie kills of etcd members and nodes to the cluster's backups."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Annotated

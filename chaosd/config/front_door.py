@@ -1,7 +1,5 @@
 """The keys that say which load balancers chaosd may call."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from ipaddress import ip_network

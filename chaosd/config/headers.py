@@ -1,7 +1,5 @@
 """The keys of extra HTTP headers, such as the tenant that Mimir asks for."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Annotated

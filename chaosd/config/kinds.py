@@ -1,7 +1,5 @@
 """The kinds of workloads that a policy can select."""
 
-from __future__ import annotations
-
 import re
 from difflib import get_close_matches
 

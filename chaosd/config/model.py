@@ -8,8 +8,6 @@ A loaded policy already includes the global settings: its windows are narrowed b
 it is a dry run if either level says so, and its `hold` is zero unless its action has one.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """The image in the example configurations, which is valid but doesn't exist."""
 
-from __future__ import annotations
-
 from chaosd.config.model import Configuration
 
 _DIGEST = f"@sha256:{'0' * 64}"

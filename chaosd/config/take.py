@@ -1,7 +1,5 @@
 """The value of a policy's ``take``: how many pods of one workload go down together."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Annotated

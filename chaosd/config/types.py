@@ -4,8 +4,6 @@ A parser raises ValueError with a message that says what to write instead. This 
 import pydantic.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Callable, Iterable, Mapping

@@ -3,8 +3,6 @@
 That is all that `chaosd status` needs, and it loads much faster than :mod:`chaosd.daemon.wiring`.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Mapping

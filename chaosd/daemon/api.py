@@ -1,7 +1,5 @@
 """The answers of ``/api/v1``, which the pages use too. Methods raise HTTPException."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext

@@ -4,8 +4,6 @@ The kubelet updates a mounted file up to two minutes late. Meanwhile the ConfigM
 blackout that the file lacks, so nothing is killed until the two are the same.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from functools import partial
 

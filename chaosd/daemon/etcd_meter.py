@@ -4,8 +4,6 @@ From the kill until its verdict, ten times a second: is a linearizable read answ
 leader? Each question has its own thread, because reads hang while there is no leader.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress

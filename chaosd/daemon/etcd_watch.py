@@ -4,8 +4,6 @@ A snapshot check runs at each interval, in each new leader, and when a cluster's
 changes. The gateway sends base64, so the traffic is a third larger than the database.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Keep the gauges of workloads and weeks up to date, so that a scrape reads nothing."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The part of an explanation that says what a reboot or termination without a drain would cost."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from msgspec import Struct

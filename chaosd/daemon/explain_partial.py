@@ -1,7 +1,5 @@
 """The part of an explanation that says which pods a partial drain would move."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec import Struct

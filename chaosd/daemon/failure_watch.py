@@ -1,7 +1,5 @@
 """Keep the gauge of failed kills up to date, with the owner that each alert is routed by."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from chaosd.api_client.api import Api

@@ -4,8 +4,6 @@ A feature is loaded once the configuration, the ledger or a request needs it, an
 tests/cli/test_startup.py names what a default start must not load.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from typing import TYPE_CHECKING

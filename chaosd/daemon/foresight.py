@@ -1,7 +1,5 @@
 """Say beforehand what a kill of a workload can show. Nothing is sent to the workload."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple

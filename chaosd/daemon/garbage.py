@@ -1,7 +1,5 @@
 """Free the reference cycles that kills leave behind."""
 
-from __future__ import annotations
-
 import gc
 import sys
 

@@ -1,7 +1,5 @@
 """Build what measures the daemon's live kills."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Sends an answer of the API as JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec import Raw

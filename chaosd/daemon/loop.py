@@ -12,8 +12,6 @@ These loops are not APScheduler jobs, because each job would need more code than
 Tests call the same step functions in virtual time, without threads.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from threading import Event, Thread

@@ -3,8 +3,6 @@
 It asks the targets as an attempt does, and needs no ledger. So it works before an upgrade.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Decide what a typed name means, where only the cluster or the records can tell."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress

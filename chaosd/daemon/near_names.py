@@ -1,7 +1,5 @@
 """Find out whether a typed name exists, and which names that chaosd knows are close to it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from difflib import SequenceMatcher

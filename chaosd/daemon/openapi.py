@@ -1,7 +1,5 @@
 """The OpenAPI 3.1 document of the API, generated from the types that it reads and sends."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from http import HTTPStatus
 from importlib.metadata import version

@@ -1,7 +1,5 @@
 """The HTML pages, built from the answers of the API."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from datetime import date

@@ -1,7 +1,5 @@
 """The running daemon: starts each loop on its own thread, and stops them in order."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from datetime import datetime
 from functools import partial

@@ -3,8 +3,6 @@
 The description of a parameter says what is expected, in errors and in the OpenAPI document.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """``chaosd run``: start the process and its HTTP servers, and stop them on a signal."""
 
-from __future__ import annotations
-
 import gc
 import os
 import secrets

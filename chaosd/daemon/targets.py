@@ -4,8 +4,6 @@ Whatever first asks for a kind loads it: a policy, a command, or an open intent.
 returned even if its policy is gone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from chaosd.api_client.cluster import ClusterClient

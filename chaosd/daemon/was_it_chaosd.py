@@ -1,7 +1,5 @@
 """Answer "was it chaosd?" for a typed name. A name that leaves a doubt gets no clear no."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 

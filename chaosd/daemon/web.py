@@ -4,8 +4,6 @@ Metrics and health are served to everybody. The page and its API have a port of 
 loopback. A sidecar may connect from loopback for anybody, so the caller's address proves nothing.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import logging

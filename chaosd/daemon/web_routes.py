@@ -1,7 +1,5 @@
 """The routes of the status page and its API."""
 
-from __future__ import annotations
-
 from functools import cache, partial
 from http import HTTPStatus
 

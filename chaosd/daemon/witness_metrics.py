@@ -1,7 +1,5 @@
 """Turn the page /metrics of a witness into numbers. Anybody may have written the page."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Read witnesses over HTTP. Each read has a thread, so that a slow witness delays no other."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The page "Workloads": its query, and the evidence that it keeps between views."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from http import HTTPStatus
 from threading import Lock

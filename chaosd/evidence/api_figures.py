@@ -4,8 +4,6 @@ It claims only what was seen. If chaosd missed some reads, for example, a stall 
 4.0 s".
 """
 
-from __future__ import annotations
-
 from chaosd.evidence.figures import in_seconds
 from chaosd.ledger.api_reads import NOTICEABLE_STALL, STALL_LIMIT, ApiReads, ServerReads
 

@@ -8,8 +8,6 @@ An assessment is never stored, so an old kill is judged by today's rules. Whethe
 *recovered* is decided earlier, in :mod:`chaosd.kill.verdict`, because safety depends on that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from enum import StrEnum
 

@@ -5,8 +5,6 @@ kills. For example, a database without a witness (its owner's test client) is "a
 and the advice is to run one.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from msgspec import Struct

@@ -5,8 +5,6 @@ database, and a later eviction of ``web-b`` would take the service down. The led
 after a day, so these pods get a list of their own.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ For example: "a real caller, checkout, kept sending to the frozen pod for 44 s".
 the pod's sockets, so they never say that a call failed.
 """
 
-from __future__ import annotations
-
 from chaosd.evidence.figures import in_seconds
 from chaosd.ledger.callers import Caller, Conduct
 from chaosd.ledger.shown import FrozenPod

@@ -12,8 +12,6 @@ been calm for an hour, 3 for 15 minutes, and 4 for 5 minutes. Failed requests al
 nodes count as one victim.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import insort
 from collections.abc import Iterator, Sequence

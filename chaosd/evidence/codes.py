@@ -6,8 +6,6 @@ docs/weaknesses.md from the rows. Their codes are stored and released, so none m
 removed.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 from msgspec import Struct

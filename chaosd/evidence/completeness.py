@@ -5,8 +5,6 @@ reading its writes back. ``chaosd attempt --verdict`` must not print a result ye
 forever if a restart has lost the samples, so each measurement has a time by which it is due.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from chaosd.evidence.assessment import assess_intent

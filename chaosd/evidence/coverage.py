@@ -8,8 +8,6 @@ A new source of evidence is a :class:`Basis`, and clears the blind spots that it
 ``survival`` decides which of them are enough to have survived.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from enum import StrEnum
 

@@ -4,8 +4,6 @@ For example: "9 of 160 test connections failed, over 1.6 s". They count chaosd's
 always say "test", and never speak of users.
 """
 
-from __future__ import annotations
-
 from chaosd.ledger.request_path import quotable_path
 from chaosd.ledger.shown import CheckCause, FrozenPod, Method, Served, ServiceCheck
 from chaosd.text import several

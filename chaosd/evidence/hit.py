@@ -4,8 +4,6 @@ For example, nginx may pass a freeze that PHP-FPM behind it would fail. So a pas
 application only if the fault hit it. Failures count whichever container was hit.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 from msgspec import Struct

@@ -14,8 +14,6 @@ No kill with a change counts toward cascades, or gets a weakness from real traff
 deadline.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect

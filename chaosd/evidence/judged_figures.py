@@ -4,8 +4,6 @@ For example, a pod answered all requests in a cut that dropped no packet. Its ch
 ``served: yes``. The JSON of ``chaosd history`` has it as not measured, for the cause ``noPackets``.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.cut import with_effect

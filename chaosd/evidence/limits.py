@@ -3,8 +3,6 @@
 For example, failures over 1.6 s fail an eviction, which a pod can prepare for, but not a crash.
 """
 
-from __future__ import annotations
-
 EVICTION_LIMIT = 1.0
 """While new clients are still sent to an evicted pod."""
 CRASH_LIMIT = 3.0

@@ -8,8 +8,6 @@ excuse each other.
 A failure stands if it outlasted that outage, or if the workload lost data or all its own pods.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

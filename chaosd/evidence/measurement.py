@@ -6,8 +6,6 @@ and its witness tolerates 30 s. For a workload with data, the witness then decid
 only reported.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec import Struct

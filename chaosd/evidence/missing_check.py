@@ -4,8 +4,6 @@ For example: "the policy has shutdownProbe: false", with the step "remove that s
 the test".
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from chaosd.actions import ACTIONS

@@ -8,8 +8,6 @@ It is for errors that come one by one. A service that fails in bursts still gets
 comes before the kill, and is blamed if one comes during it.
 """
 
-from __future__ import annotations
-
 import math
 from enum import Enum, auto
 

@@ -4,8 +4,6 @@ A dry run warns of it: "that would leave no Ready pod of shop/Deployment/mail". 
 it is a weakness with a fix: "its only pod was on this node".
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ They keep "came back" apart from "was shown to keep working". For example, a wor
 again has only RECOVERED, because no test request could have failed.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from enum import StrEnum
 

@@ -4,8 +4,6 @@ It sums up ``best_result`` over a cluster. For example, 40 of 90 workloads could
 31 of the others lack only the annotation ``chaosd.io/check-path``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct

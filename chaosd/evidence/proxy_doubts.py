@@ -7,8 +7,6 @@ then on. Like all evidence, this holds only until the workload's setup changes.
 The request is also trusted again once a crash or freeze sees it fail, or after 90 days.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterable
 

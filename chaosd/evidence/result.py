@@ -32,8 +32,6 @@ The inputs come from:
 :mod:`chaosd.evidence.wording.account`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import StrEnum
 from typing import Literal, NamedTuple

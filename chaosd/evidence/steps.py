@@ -5,8 +5,6 @@ workload's annotation chaosd.io/check-path". Once a step is taken, the result mu
 test takes each one to prove that.
 """
 
-from __future__ import annotations
-
 import shlex
 from enum import Enum, unique
 from typing import NewType

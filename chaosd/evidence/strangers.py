@@ -4,8 +4,6 @@ Tenants read Events, and anybody reads metrics. Those count the workloads that a
 unless the record says that they have opted in.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator
 

@@ -8,8 +8,6 @@ stay is open or fixed, and whether its retest is used up.
 All of it is derived from past freezes, oldest first. Nothing is stored for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import datetime
 from enum import Enum, auto

@@ -14,8 +14,6 @@ users get errors. A workload that meets only the first three has *withstood* its
 RECOVERED, and that is enough to confirm the fix of what the same test had found.
 """
 
-from __future__ import annotations
-
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
 from chaosd.evidence.checks.front_door import FrontDoorCheck
 from chaosd.evidence.coverage import Basis

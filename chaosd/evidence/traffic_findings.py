@@ -4,8 +4,6 @@ For example: "users got 37 errors in 1,100 requests in the 110 s after the kill,
 counts them; there were none before".
 """
 
-from __future__ import annotations
-
 import math
 
 from msgspec.structs import replace

@@ -28,8 +28,6 @@ It can be found, but not ruled out, if:
 - the Service had no Ready pod, and the source leaves out the errors of that time
 """
 
-from __future__ import annotations
-
 import math
 from enum import Enum, auto
 

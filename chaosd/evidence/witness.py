@@ -5,8 +5,6 @@ example, it fails a kill with "3 of 35 acknowledged test writes lost", or with a
 tolerance. If it fell silent, the kill has no result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.codes import LONG_OUTAGE, LOSES_DATA

@@ -4,8 +4,6 @@ chaosd can only see how it stops, or whether Kubernetes notices a hang. For exam
 application exited with code 1, which may have cut off its jobs".
 """
 
-from __future__ import annotations
-
 from chaosd.ledger.shown import ServiceCheck
 from chaosd.ledger.worker import SIGKILLED, Hang, Worker
 

@@ -9,8 +9,6 @@ A result holds only for one *setup*: the probes, hooks and resources that the wo
 functions at the end split a workload's assessments wherever that changed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """``python -m chaosd.helper``: checks everything first, then acts, and never acts twice."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

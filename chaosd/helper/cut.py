@@ -3,8 +3,6 @@
 Nothing has to be undone. The kernel ends the cut when this process dies, or its time is up.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Sequence
 from contextlib import closing

@@ -3,8 +3,6 @@
 Only SIGKILL of the helper itself leaves them stopped. Then ``thaw`` resumes them.
 """
 
-from __future__ import annotations
-
 import os
 import resource
 import signal

@@ -1,7 +1,5 @@
 """What the orders that last share: the helper's pod is Ready while their fault is in effect."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 from enum import StrEnum

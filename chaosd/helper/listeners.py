@@ -1,7 +1,5 @@
 """Uses /proc to find the process that listens on a port of the host."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator
@@ -66,7 +64,7 @@ def read_listener(proc: Path, pid: int, program: str, port: int) -> Listener | N
         if not sockets:
             return None
         return Listener(pid, stat.started, os.readlink(directory / "ns/net"), sockets)
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return None
     except (OSError, ValueError, IndexError) as error:
         raise Refused(f"{directory} can't be read: {error}") from None
@@ -76,7 +74,7 @@ def _read_network(directory: Path) -> str | None:
     """The network namespace of a process; None if it is gone. Raises Refused."""
     try:
         return os.readlink(directory / "ns/net")
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return None
     except OSError as error:
         raise Refused(f"{directory} can't be read: {error}") from None

@@ -1,7 +1,5 @@
 """Uses /proc to find every process of a container, and signals them without a race for pids."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Iterator
@@ -36,7 +34,7 @@ def read_member(proc: Path, pid: int, container: str) -> Member | None:
         if not is_in_container(proc, pid, container):
             return None
         member = Member(int(_read_fields(directory)[19]), pid)
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return None
     except (OSError, ValueError, IndexError) as error:
         raise Refused(f"{directory} can't be read: {error}") from None
@@ -58,7 +56,7 @@ def thread_states(proc: Path, member: Member) -> Iterator[str]:
                 is_dying = int(fields[6]) & _DYING_FLAGS or int(fields[28]) & _SIGKILL_PENDING
                 if fields[0] not in "ZXx" and not is_dying:
                     yield fields[0]
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return
     except (OSError, ValueError, IndexError) as error:
         raise Refused(f"{directory} can't be read: {error}") from None

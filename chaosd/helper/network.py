@@ -1,7 +1,5 @@
 """Enters the network namespace of one pod, and then gives up the means to enter another."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import socket

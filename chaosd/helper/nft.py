@@ -1,7 +1,5 @@
 """Holds an nftables table through a child process, which ends when this one does."""
 
-from __future__ import annotations
-
 import os
 import re
 import select

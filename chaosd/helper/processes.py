@@ -1,7 +1,5 @@
 """Uses /proc to find the main process of a container."""
 
-from __future__ import annotations
-
 import errno
 import re
 from collections.abc import Collection, Iterable, Iterator
@@ -154,7 +152,7 @@ def reread(proc: Path, pid: int, container: str) -> Process | None:
         return Process(
             pid, stat.parent, stat.started, _namespace_pids(_read_text(directory / "status"))
         )
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return None
     except (OSError, ValueError, IndexError) as error:
         raise Refused(f"{directory} can't be read: {error}") from None

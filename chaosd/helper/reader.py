@@ -1,7 +1,5 @@
 """Reads a frozen pod's sockets in a thread of its own, for which the thaw never waits."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The report of a freeze, thaw or cut: a line of JSON, which chaosd reads in the pod's status."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The nftables rules of a cut. Only parsed addresses and numbers become a part of them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from ipaddress import IPv4Network, IPv6Network, ip_network
 from typing import NamedTuple

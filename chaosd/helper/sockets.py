@@ -1,7 +1,5 @@
 """Lists the TCP connections that others have opened to a pod. No payload is read."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv6Address

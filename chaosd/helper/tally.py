@@ -24,8 +24,6 @@ their size. So it can miss a single tiny call, or a caller that sends very littl
 2 seconds.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterable

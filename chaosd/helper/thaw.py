@@ -1,7 +1,5 @@
 """Resumes every process of one container. It is safe at any time, and may be repeated."""
 
-from __future__ import annotations
-
 import math
 import os
 import signal

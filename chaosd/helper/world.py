@@ -1,7 +1,5 @@
 """Everything that the helper can do to its machine. Tests replace parts of it."""
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

@@ -1,7 +1,5 @@
 """Answers "was it chaosd?" for a place and a time: with the kills, or with a clear no."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

@@ -5,8 +5,6 @@ history's sums, which count it by day after that; or the ``days`` of a ledger of
 counted kills before there was a history.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import date, datetime, timedelta
 from zoneinfo import ZoneInfo

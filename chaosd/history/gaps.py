@@ -5,8 +5,6 @@ it has copied which ledger, and what each piece should hold. Every loss then sho
 these, whether or not a daemon saw it happen.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo

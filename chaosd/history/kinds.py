@@ -1,7 +1,5 @@
 """Which kind of failure a policy aims at and a kill really caused, and its name for people."""
 
-from __future__ import annotations
-
 from chaosd.actions import facts_of
 from chaosd.config.model import Action, Policy
 from chaosd.ledger.action_state import Group, Thaw

@@ -1,7 +1,5 @@
 """The address of each kill on the status page."""
 
-from __future__ import annotations
-
 _FORWARDED = "http://localhost:8081"
 
 

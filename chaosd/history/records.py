@@ -1,7 +1,5 @@
 """The stored form of the history: a record for each recent kill, and totals for older ones."""
 
-from __future__ import annotations
-
 import base64
 import zlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
@@ -477,7 +475,7 @@ class Piece(Struct, frozen=True):
                 kill = _KILL_DECODER.decode(line)
                 is_wanted = texts is None or any(map(line.lower().__contains__, texts))
                 yield upgrade_kill(bounded(kill, line)) if is_wanted else None
-            except (ValueError, RecursionError):
+            except ValueError, RecursionError:
                 continue
 
     def plus(self, kills: Iterable[Kill]) -> Piece:

@@ -1,7 +1,5 @@
 """Read only the kills that bear on one workload. Judging all the others would take seconds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import datetime
 from itertools import chain

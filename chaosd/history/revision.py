@@ -1,7 +1,5 @@
 """Identifies a workload's release, and the settings that decide how it recovers."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from typing import Any, cast

@@ -4,8 +4,6 @@ The JSON itself is edited, so that the fields of a newer chaosd stay. A line tha
 stays as it is. Only one record is decoded at a time, since a period can have 15,000.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Any
 
@@ -75,7 +73,7 @@ def ever_shorter(lines: Lines) -> Iterator[Lines]:
 def _heading_of(line: str) -> _Heading:
     try:
         return _HEADINGS.decode(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return _Heading()
 
 
@@ -83,7 +81,7 @@ def _edited(line: str, change: Callable[[_Record], None]) -> str:
     try:
         record = _RECORDS.decode(line)
         change(record)
-    except (ValueError, RecursionError, AttributeError, TypeError):
+    except ValueError, RecursionError, AttributeError, TypeError:
         return line
     return msgspec.json.encode(record).decode()
 

@@ -1,7 +1,5 @@
 """The history in its ConfigMaps. The leader writes it, and anyone can read it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """The times of an intent that the history keeps, for the kill's timeline."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from msgspec import Struct

@@ -6,8 +6,6 @@ it omits a field. A list or map may also be null, which the properties hide.
 Read ``meta`` first. Requests belong in ``chaosd.api_client``.
 """
 
-from __future__ import annotations
-
 from chaosd.k8s.meta import WorkloadKey
 
 __all__ = ["WorkloadKey"]

@@ -1,7 +1,5 @@
 """Who denied a request, as far as the API server's message says. It has no code for that."""
 
-from __future__ import annotations
-
 import re
 
 _NAME = "([a-z0-9][-a-z0-9.]{0,252})"

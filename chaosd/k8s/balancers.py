@@ -3,8 +3,6 @@
 A balancer can go on using a pod long after it has left its Service.
 """
 
-from __future__ import annotations
-
 from chaosd.k8s.meta import Object
 from chaosd.k8s.pods import Pod
 

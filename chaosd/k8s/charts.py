@@ -1,7 +1,5 @@
 """The Helm chart that an object comes from, by the labels that charts usually set."""
 
-from __future__ import annotations
-
 import re
 
 from chaosd.k8s.meta import Object

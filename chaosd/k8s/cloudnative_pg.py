@@ -1,7 +1,5 @@
 """How CloudNativePG marks its primary, and the budget that protects it."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.k8s.budgets import Budget

@@ -1,7 +1,5 @@
 """Objects of custom kinds, whose spec can be any JSON, and the pods that they want."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Sequence
@@ -68,7 +66,7 @@ class CustomObject(Object, frozen=True):
 def _decode(decoder: Decoder[Any], value: Raw) -> Any:
     try:
         return decoder.decode(value)
-    except (msgspec.MsgspecError, RecursionError, UnicodeError):
+    except msgspec.MsgspecError, RecursionError, UnicodeError:
         return None
 
 

@@ -1,7 +1,5 @@
 """Whether a workload keeps data. An open port says little about such a workload."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from chaosd.k8s.meta import WorkloadKey

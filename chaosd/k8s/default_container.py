@@ -1,7 +1,5 @@
 """Which container of a pod people mean if they name none."""
 
-from __future__ import annotations
-
 from chaosd.k8s.mesh import mesh_sidecars
 from chaosd.k8s.pods import Pod
 

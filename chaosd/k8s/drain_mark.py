@@ -1,7 +1,5 @@
 """What a drain records on its node, so that the node is returned even if the ledger is lost."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Annotated
 
@@ -33,7 +31,7 @@ class DrainMark(Struct, frozen=True, rename="camel", omit_defaults=True):
             return None
         try:
             mark = _MARKS.decode(text)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return None
         return mark if mark.keep_until is None or mark.keep_until.year in _YEARS else None
 

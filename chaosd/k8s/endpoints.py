@@ -1,7 +1,5 @@
 """EndpointSlices."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

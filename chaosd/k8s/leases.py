@@ -1,7 +1,5 @@
 """The Leases by which workloads elect their leaders."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from chaosd.k8s.meta import Object, Record

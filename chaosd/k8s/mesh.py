@@ -1,7 +1,5 @@
 """The table of service meshes: where each puts its proxy, and what that proxy changes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Set
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """What every Kubernetes object has: metadata, owners and conditions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The one parser of the names that people type: ``shop/Deployment/web``, ``deploy web``. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from functools import lru_cache

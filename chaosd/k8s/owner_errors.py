@@ -4,8 +4,6 @@ The values of a pause, of windows, of actions, of a cut and of a witness are jud
 used, and have their own reasons.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container
 from functools import lru_cache
 from itertools import pairwise

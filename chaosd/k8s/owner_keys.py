@@ -4,8 +4,6 @@ The reader is lenient, except where that would permit a kill. The table also mak
 docs/annotations.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from enum import Enum, IntEnum, auto
 

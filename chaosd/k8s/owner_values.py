@@ -1,7 +1,5 @@
 """The spellings of the values that several of the owners' keys share."""
 
-from __future__ import annotations
-
 import re
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Build the strategic merge patches that chaosd suggests for a pod template."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

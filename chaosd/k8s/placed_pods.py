@@ -3,8 +3,6 @@
 Only the list of one node's pods has these fields. Other lists leave them out, to save memory.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from chaosd.k8s.meta import Record, find_condition

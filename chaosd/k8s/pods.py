@@ -1,7 +1,5 @@
 """Pods and their containers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from enum import StrEnum

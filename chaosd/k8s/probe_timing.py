@@ -5,8 +5,6 @@ gets no answer takes ``timeoutSeconds``. If a tick passed meanwhile, the next ch
 Source: ``pkg/kubelet/prober/worker.go`` in Kubernetes.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

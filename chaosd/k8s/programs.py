@@ -5,8 +5,6 @@ whether a second pod would be a replica. A name is only a hint, so it must never
 kill has shown. The proxies of service meshes are in :mod:`chaosd.k8s.mesh`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from enum import Enum, Flag, auto
 

@@ -3,8 +3,6 @@
 The official client can parse them too, but importing it takes 34 MiB.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from decimal import Decimal

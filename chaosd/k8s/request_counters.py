@@ -1,7 +1,5 @@
 """Describes the metric in which a gateway or a mesh counts the requests to a Service."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 GRPC_ERRORS = "2|4|12|13|14|15"

@@ -1,7 +1,5 @@
 """Recognize the programs of :mod:`chaosd.k8s.programs` in a pod, by container name and image."""
 
-from __future__ import annotations
-
 import re
 
 from chaosd.k8s.pods import Container

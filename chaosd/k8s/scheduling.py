@@ -7,8 +7,6 @@ A set of nodes is an integer with one bit for each node. A tenant can write thou
 and each then costs a few operations on integers instead of a pass over all nodes.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping

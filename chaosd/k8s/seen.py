@@ -1,7 +1,5 @@
 """Remembers which objects of a long list have come already."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Hashable
 from hashlib import blake2b

@@ -3,8 +3,6 @@
 https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#label-selectors
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from itertools import pairwise
@@ -144,7 +142,7 @@ def from_label_selector(selector: Mapping[str, object] | None) -> Selector | Non
         for expression in expressions:
             values = ",".join(expression.get("values") or ())
             conditions.append(_OPERATORS[expression["operator"]].format(expression["key"], values))
-    except (AttributeError, KeyError, TypeError):
+    except AttributeError, KeyError, TypeError:
         wanted = "a map matchLabels and a list matchExpressions, of texts: quote numbers"
         raise ValueError(f"expected {wanted}, true and false") from None
     if expressions:

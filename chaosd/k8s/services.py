@@ -1,7 +1,5 @@
 """A Service, as far as it says where it is reached, and to which pods and ports it leads."""
 
-from __future__ import annotations
-
 from msgspec import field
 
 from chaosd.k8s.meta import Object, Record

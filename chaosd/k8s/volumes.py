@@ -1,7 +1,5 @@
 """PersistentVolumes and their attachments to nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any
 

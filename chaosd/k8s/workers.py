@@ -7,8 +7,6 @@ an HTTPRoute makes it a server, whatever its ports and its command are. An image
 can't be seen.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Deployments, StatefulSets, Jobs and the other controllers of pods."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, cast
 

@@ -1,7 +1,5 @@
 """Whether an action may start or continue now: halts, the clock, windows and limits."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 

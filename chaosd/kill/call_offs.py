@@ -5,8 +5,6 @@ keeps asking here. To add a reason for both, add it to ``Target.recheck`` or to 
 A reason that only ends a fault goes into :meth:`CallOffs.against_fault`.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from typing import Protocol, runtime_checkable

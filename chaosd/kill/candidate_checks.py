@@ -6,8 +6,6 @@ in its cooldown may also have failed its last eviction. An attempt stops at ``co
 ``explain`` also shows ``notSurvived``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import datetime
 from itertools import chain

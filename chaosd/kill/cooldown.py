@@ -1,7 +1,5 @@
 """The time that a workload is left alone after a kill."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from datetime import datetime, timedelta

@@ -4,8 +4,6 @@ A request that got no answer is never repeated, because it may still arrive. cha
 the victim so that the late request fails (the fence), and then reads what happened.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """How many kills a week to expect from a policy."""
 
-from __future__ import annotations
-
 import dataclasses
 import math
 from collections import deque

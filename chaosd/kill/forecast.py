@@ -1,7 +1,5 @@
 """Predict the coming kills: when, and of which workload."""
 
-from __future__ import annotations
-
 import dataclasses
 import heapq
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Give the check at the front door what it needs from the ledger and the history."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from msgspec.structs import replace

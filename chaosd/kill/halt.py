@@ -10,8 +10,6 @@ These are the finer ones:
   ``hold`` ends, or up to 60 s if its start was never reported.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Forget broken pods that are gone or restarted. Each costs a request when budgets are read."""
 
-from __future__ import annotations
-
 from typing import Protocol, runtime_checkable
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Keep what was worked out from the history, so that not every attempt has to read it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable
 from hashlib import sha256

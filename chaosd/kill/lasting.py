@@ -1,7 +1,5 @@
 """The record with which the intent of a freeze or a cut is reserved. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

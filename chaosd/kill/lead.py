@@ -14,8 +14,6 @@ This is not ``kubernetes.leaderelection``, for three reasons:
 - It uses the wall clock, which can jump. Here, validity is measured on the boot clock.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import datetime
@@ -304,7 +302,7 @@ def seconds_unrenewed(spec: LeaseSpec, now: datetime) -> float:
     """Seconds since somebody last renewed or released the Lease; 0 when it doesn't say."""
     try:
         return (now - datetime.fromisoformat(spec.renew_time or "")).total_seconds()
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return 0.0
 
 
@@ -312,7 +310,7 @@ def read_spec(text: str) -> LeaseSpec:
     """Parse a spec from JSON. One that can't be parsed counts as held by an unknown process."""
     try:
         return _SPECS.decode(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return LeaseSpec(holder_identity=UNKNOWN)
 
 
@@ -375,7 +373,7 @@ class Activity(Struct, frozen=True, rename="camel"):
         """Parse the annotation. A missing or malformed one gives an empty activity."""
         try:
             return _ACTIVITY.decode(text or "{}")
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return cls()
 
 

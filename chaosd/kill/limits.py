@@ -1,7 +1,5 @@
 """How much of each limit is used, and whether one more kill fits."""
 
-from __future__ import annotations
-
 from bisect import insort
 from collections.abc import Iterator
 from datetime import datetime, timedelta

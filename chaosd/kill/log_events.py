@@ -1,7 +1,5 @@
 """Typed names for what the engine reports, so that no reporter has to parse a sentence."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from msgspec import Struct, to_builtins

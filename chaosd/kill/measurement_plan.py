@@ -1,7 +1,5 @@
 """What is measured during one kill, and who has allowed it. ``chaosd.measure`` carries it out."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """Kill rates of workloads that are known only by name, for a plan without a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 

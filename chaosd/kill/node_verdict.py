@@ -4,8 +4,6 @@ The intent is ``notRecovered`` if anything missed the deadline. This decides who
 that is stuck is failed by itself, and doesn't spoil the results of its neighbors.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Follow the pods of a node from the end of its evictions until the verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from datetime import datetime
 from typing import NamedTuple, Protocol, runtime_checkable

@@ -1,7 +1,5 @@
 """What stops this process from killing, for the status that others show of it."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator
 
 from msgspec.structs import replace

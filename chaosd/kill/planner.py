@@ -1,7 +1,5 @@
 """The next attempts that a running daemon has to start."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from datetime import datetime, timedelta

@@ -5,8 +5,6 @@ named a path for test requests. Neighbors are the likeliest callers, so every ot
 workload in the namespaces that are hit.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress

@@ -7,8 +7,6 @@ This doesn't apply to a workload that has a witness or that ``chaosd attempt`` n
 of a leader or of all pods. A cut doesn't wait for a path that hangs.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from datetime import datetime
 

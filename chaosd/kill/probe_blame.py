@@ -1,7 +1,5 @@
 """Which kills a failing probe is put on, and for which its ``onFailure`` applies. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 

@@ -4,8 +4,6 @@ A survey only decides which workloads are drawn. A drawn workload is read again,
 missed. One that has just become eligible waits up to a minute to be drawn.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from types import MappingProxyType
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Reload the configuration file, and report what changed."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from msgspec.structs import replace

@@ -3,8 +3,6 @@
 Each change is a compare-and-swap on what was inspected, and raises Conflict if a daemon was faster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime, timedelta
 

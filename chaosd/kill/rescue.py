@@ -1,7 +1,5 @@
 """Return nodes and thaw pods when the usual way, which writes to the ledger, is blocked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """For how long the configuration and the workloads need a last kill."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """Records whether a kill is sampled, so that a missing result has its reason."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from chaosd.config.model import Policy, TargetKind

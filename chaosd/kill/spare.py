@@ -7,8 +7,6 @@ nodes drains them first, so it skips web's nodes with ``notSurvived``, until web
 Every policy spares a victim with which another workload falls: that one has agreed to nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from msgspec import Struct, field

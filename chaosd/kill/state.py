@@ -6,8 +6,6 @@ changed in place, so a reader gets the old value or the new one. The exception i
 kill may happen.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The steps of an action after its first: a drain's evictions, or further pods of one workload."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.calls import Conflict, ServerFault, Unanswered

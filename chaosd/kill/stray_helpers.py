@@ -6,8 +6,6 @@ those that haven't acted. A halt does the same before it confirms. If the person
 list helpers, it confirms anyway, unless the ledger was lost.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime

@@ -4,8 +4,6 @@ The leader removes those whose mark names its own installation. Like any undo, t
 halt, window, dry run or valid configuration. All others stay until a person names their node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import datetime

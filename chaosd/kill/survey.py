@@ -1,7 +1,5 @@
 """Count a policy's candidates, and why the others are spared."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace

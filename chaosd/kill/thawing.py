@@ -4,8 +4,6 @@ A thaw waits for nothing: no halt, window, limit or probe holds it back. The las
 eviction, so it is a step like any other, and all of those apply to it.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from msgspec.structs import replace

@@ -13,8 +13,6 @@ Once its setup changes, the queue puts its retest first. The rules are pure, and
 :mod:`chaosd.evidence.selection`. This module reads the history and the ledger for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from functools import cache, partial
@@ -259,7 +257,7 @@ class TrackRecords:
     ) -> Callable[[Candidate], Reasons]:
         try:
             ledger = store.newest().ledger
-        except (LedgerUnusable, CallFailed):  # as before the first start
+        except LedgerUnusable, CallFailed:  # as before the first start
             ledger = Ledger()
         try:
             record = self.of(scope.policy, ledger, scope.configuration)

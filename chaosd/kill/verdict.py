@@ -8,8 +8,6 @@ recovered (as for an etcd member), other pods changed after the deadline, or the
 Ready more than ``_MAX_LATE`` after it.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from msgspec import Struct

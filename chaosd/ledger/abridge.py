@@ -6,8 +6,6 @@ The history has its own copy of each kill some minutes after the deadline, so no
 hasn't yet, ``pruned_until`` makes it report that time as a gap.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 

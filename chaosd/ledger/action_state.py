@@ -3,8 +3,6 @@
 Field names are the stored JSON keys.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Annotated
 

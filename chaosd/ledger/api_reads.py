@@ -1,7 +1,5 @@
 """What chaosd's test reads saw of the Kubernetes API, during a kill of its etcd or of a server."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 MAX_SERVERS = 9

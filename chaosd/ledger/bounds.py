@@ -8,8 +8,6 @@ Descriptions are clipped. Names, UIDs and keys never are, because a clipped one 
 object. A victim whose names are too long is refused, and an impossible key is dropped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, TypeVar
 

@@ -1,7 +1,5 @@
 """What the ledger stores of a pod that stayed broken."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime
 from typing import Annotated

@@ -1,7 +1,5 @@
 """Who sent to a frozen pod, as the ledger and the history store it. It has no addresses."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from chaosd.text import OpenEnum

@@ -1,7 +1,5 @@
 """What placebo runs would have said about other workloads, as the ledger stores it."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from chaosd.ledger.shown import Bystanders

@@ -1,7 +1,5 @@
 """What somebody else did to a workload during a kill, as the ledger and the history store it."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from chaosd.text import OpenEnum

@@ -1,7 +1,5 @@
 """What the records of a cut say. Times are in seconds since its intent was reserved."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 

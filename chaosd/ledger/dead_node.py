@@ -3,8 +3,6 @@
 Times are seconds since the kill began.
 """
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 MAX_HUNG = 20

@@ -1,7 +1,5 @@
 """The workloads that were not killed because their check failed beforehand. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 from typing import Annotated

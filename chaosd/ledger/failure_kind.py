@@ -1,7 +1,5 @@
 """The kinds of failure. Evidence is counted for each kind, and never added up."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from functools import cached_property
 

@@ -1,7 +1,5 @@
 """Bound what the ledger remembers of workloads, so that no tenant pushes others out."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime

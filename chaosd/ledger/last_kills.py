@@ -5,8 +5,6 @@ kill stays while a cooldown or a gap is known to need it. Of the others, the new
 somebody may yet lengthen a gap.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from datetime import datetime, timedelta

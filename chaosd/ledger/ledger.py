@@ -3,8 +3,6 @@
 Field names are the stored JSON keys. The rules that change them are in :mod:`chaosd.ledger.rules`.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from datetime import UTC, date, datetime, timedelta

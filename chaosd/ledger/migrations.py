@@ -4,8 +4,6 @@ Formats 2 and 3 are siblings. The release that wrote 3 came first, and the next 
 Neither read the other's, so both lead to 4. Later formats count upwards from there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ Other controllers react to a taint: they evict more pods, and remove the node. c
 predict that. It notes the node's pods when it reserves the kill, and records what it then sees.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Annotated
 

@@ -4,8 +4,6 @@ The intent has one verdict, and stays open while anything is down. The workloads
 are released earlier: their cooldowns begin, and other kills may take them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """The failures that a service has anyway, as the ledger and the history store them."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 

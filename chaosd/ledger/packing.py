@@ -4,8 +4,6 @@ Nothing is left out, so limits and evidence don't depend on how many kills there
 look for in the text stays readable: halts, open intents and the newest outcomes.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import zlib

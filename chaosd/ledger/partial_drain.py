@@ -1,7 +1,5 @@
 """What an intent and the history record about a partial drain."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """Whether a check's tries got past a proxy, and which container a fault hit."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from chaosd.text import OpenEnum

@@ -3,8 +3,6 @@
 More requests could get the cluster's address banned.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from datetime import datetime, timedelta
 from typing import Annotated

@@ -1,7 +1,5 @@
 """Reduces the path of a test request to what a record may store, and a result may quote."""
 
-from __future__ import annotations
-
 import re
 
 MAX_PATH_LENGTH = 50

@@ -69,8 +69,6 @@ A crash between 1 and 4 leaves a ``reserved`` step. No new attempt starts while 
 the next leader continues at 3. A crash during 5 only repeats the undo.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable
 from datetime import datetime, timedelta

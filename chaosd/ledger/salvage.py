@@ -4,8 +4,6 @@ Entries are found by the form of their names and values, not by their place in t
 broken entry, or a broken start of a section, costs nothing but itself.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re
@@ -270,7 +268,7 @@ class _Reader:
 def _read_value(text: str, position: int, kind: type[T]) -> T | None:
     try:
         end = _DECODER.raw_decode(text, position)[1]
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return _decode(text[position:end], kind)
 
@@ -279,5 +277,5 @@ def _decode(text: str, kind: type[T]) -> T | None:
     """Decode as strictly as a whole ledger: ``json`` accepts NaN, which can't be stored again."""
     try:
         return msgspec.json.decode(text, type=kind)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None

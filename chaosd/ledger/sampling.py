@@ -1,7 +1,5 @@
 """What became of the sampler of a kill, which explains a missing result."""
 
-from __future__ import annotations
-
 from chaosd.text import OpenEnum
 
 

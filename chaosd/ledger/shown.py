@@ -1,7 +1,5 @@
 """What a kill showed about a workload, as the ledger and the history store it."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from msgspec import Struct, field, structs

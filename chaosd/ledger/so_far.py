@@ -1,7 +1,5 @@
 """All that an intent has shown, in the form that the history stores and assessments read."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.ledger.action_state import Cut, Thaw

@@ -1,7 +1,5 @@
 """The ledger in its ConfigMap: read, written and changed by compare-and-swap."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime
 from typing import Protocol

@@ -1,7 +1,5 @@
 """What gateways and meshes counted of a workload's real requests, before and after a kill."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from msgspec import Meta, Struct

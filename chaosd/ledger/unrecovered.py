@@ -5,8 +5,6 @@ all policies for nodes. Everything waits for etcd, the control plane, a node tha
 pod that finds no node after its own has gone, and a drained workload of ``kube-system``.
 """
 
-from __future__ import annotations
-
 from chaosd.config.model import TargetKind
 from chaosd.k8s.meta import SYSTEM_NAMESPACE, WorkloadKey
 from chaosd.ledger.ledger import Intent, Ledger, Verdict

@@ -1,7 +1,5 @@
 """The words for an action in messages, such as "evicts" and "evicted"."""
 
-from __future__ import annotations
-
 import re
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """What the ledger says about witnesses, and the changes that record what they showed. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 

@@ -4,8 +4,6 @@ A witness is the owner's own client of a workload (docs/witness.md). Field names
 stored JSON keys.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Annotated
 

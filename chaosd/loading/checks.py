@@ -1,7 +1,5 @@
 """Check how keys fit together, once each value is valid by itself."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import fields

@@ -4,8 +4,6 @@ Python drops these docstrings, so they have to be parsed from the source. Pydant
 only while it builds the validator, where it would take most of the time of every load.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import sys
@@ -27,7 +25,7 @@ def _parse_module(name: str) -> dict[str, dict[str, str]]:
     """Return the field docstrings of a module's classes; none if its source is missing."""
     try:
         tree = ast.parse(inspect.getsource(sys.modules[name]))
-    except (KeyError, OSError, TypeError, SyntaxError):
+    except KeyError, OSError, TypeError, SyntaxError:
         return {}
     return {node.name: _parse_class(node) for node in tree.body if isinstance(node, ast.ClassDef)}
 

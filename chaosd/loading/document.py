@@ -3,8 +3,6 @@
 Scalars are read as in YAML 1.2: ``09:00``, ``no`` and ``2026-12-18`` stay text.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from typing import cast
@@ -173,7 +171,7 @@ def read(content: str | bytes) -> Document:
         line, message = error.line, str(error)
     except RecursionError:  # through aliases
         message = TOO_DEEP
-    except (AttributeError, LookupError, OverflowError, ValueError):
+    except AttributeError, LookupError, OverflowError, ValueError:
         message = "a tag such as !!int doesn't fit its value: remove the tag"
     document.problems.append(Problem("", line, message))
     return document
@@ -183,7 +181,7 @@ def _check_size(content: str | bytes) -> None:
     """Check the limits with libyaml, which is much faster. Raises TooLarge, or PyYAML's errors."""
     try:
         check_size(yaml.parse(content, getattr(yaml, "CBaseLoader", _Loader)))
-    except (yaml.YAMLError, UnicodeError):  # libyaml refuses some JSON, and explains less
+    except yaml.YAMLError, UnicodeError:  # libyaml refuses some JSON, and explains less
         check_size(yaml.parse(content, _Loader))
 
 

@@ -1,7 +1,5 @@
 """Load the kinds of victims that plug-ins provide through ``chaosd.victims`` entry points."""
 
-from __future__ import annotations
-
 from collections import UserDict
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache

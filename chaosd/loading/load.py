@@ -4,8 +4,6 @@ Errors come from three stages: parsing YAML, validating each value against the m
 between keys. Each error is reported at the line or the variable that set its key.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence

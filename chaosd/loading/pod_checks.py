@@ -1,7 +1,5 @@
 """Check the keys of the failures that go beyond one pod's death: ``hold``, roles and ``take``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Generate the configuration's JSON schema, and use it to explain validation errors."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import fields

@@ -4,8 +4,6 @@ PyYAML's own parser needs ten seconds for a large file, and a few aliases can st
 values. The check stops at the first event that is past a limit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any

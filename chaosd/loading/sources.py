@@ -8,8 +8,6 @@
 The result is plain data. ``load`` validates it, and reports each error at its line or variable.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import fields

@@ -1,7 +1,5 @@
 """Apply the ``CHAOSD_*`` variables to the keys of a file, with pydantic-settings."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 Flawless samples go through the real checks, so that their rules have no second home.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from http import HTTPStatus
 

@@ -5,8 +5,6 @@ reads are compared here, so that most kills need no more requests. All times are
 :mod:`chaosd.evidence.interference` decides what the changes mean.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Iterator
 from contextlib import suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """Reduce the samples of one kill to the few moments that its timeline shows. No I/O here."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

@@ -5,8 +5,6 @@ before each kill, for which the chart lets it ``get`` pods in its namespace. ``c
 considers that pod only when it runs there.
 """
 
-from __future__ import annotations
-
 from chaosd.api_client.api import Api
 from chaosd.api_client.resources import NAMESPACES, PODS
 from chaosd.calls import CallFailed, Forbidden, NotFound
@@ -37,5 +35,5 @@ def read_why_blind(api: Api, own_pod: str, configuration: Configuration | None) 
 def _read_namespace_proxy(api: Api, name: str) -> str | None:
     try:
         return namespace_proxy(api.get(NAMESPACES, None, name, Object).labels)
-    except (Forbidden, NotFound):
+    except Forbidden, NotFound:
         return None

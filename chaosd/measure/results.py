@@ -1,7 +1,5 @@
 """Combine the results of the Service check and the shutdown probe, so that they agree."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import (

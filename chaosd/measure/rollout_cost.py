@@ -1,7 +1,5 @@
 """Warn of what it costs to roll out the patch that a check suggests. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Measures each kill on a thread of its own, with the sampler of its action's check."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import closing
 from functools import partial

@@ -1,7 +1,5 @@
 """When samples are taken. Their times are on the boot clock."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from chaosd.api_client.clock import ServerClock

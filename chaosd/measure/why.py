@@ -1,7 +1,5 @@
 """Why a check has no result, or no better method: a text for people, and a cause for programs."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from chaosd.k8s.owner_keys import CHECK_PATH

@@ -1,7 +1,5 @@
 """Finds the workloads whose owners should hear that they keep falling over with another."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Reads a workload's earlier kills, by which a message tells a fix from a lucky pass."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from chaosd.calls import CallFailed, Forbidden

@@ -4,8 +4,6 @@ Messages quote what tenants write, such as a pod's status. In a chat that must n
 or turn into a link, and suggested YAML must keep its indentation.
 """
 
-from __future__ import annotations
-
 import html
 import re
 from enum import Enum, auto

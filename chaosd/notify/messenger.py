@@ -1,7 +1,5 @@
 """The thread that sends messages while this process is the leader."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from functools import partial

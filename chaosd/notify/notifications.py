@@ -4,8 +4,6 @@ Each notification is sent once, identified by its key. The keys are stored, so t
 never change: an upgrade would send everything again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, time, timedelta
 from zoneinfo import ZoneInfo
@@ -163,7 +161,7 @@ class SentLog(Struct, frozen=True, omit_defaults=True):
         """Decode what :meth:`encode` wrote. Anything else gives an empty log."""
         try:
             return _SENT_LOG_DECODER.decode(unpack(text))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return cls()
 
 

@@ -4,8 +4,6 @@ Apprise needs 50 MiB, which the daemon can't spare for long, and a service may h
 contain passwords, so they are passed on standard input and never appear in an error.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Keep track of the witnesses that can't be read, also of workloads that no attempt draws."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 

@@ -5,8 +5,6 @@ times in UTC and RFC 3339. Their field names are public. :func:`status` builds t
 and the configuration; :func:`current_status` adds what a running daemon knows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime, timedelta
 from enum import StrEnum

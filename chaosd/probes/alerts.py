@@ -1,7 +1,5 @@
 """Ask for firing alerts, and tell "none is firing" from "none can be seen"."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import Annotated, TypeVar

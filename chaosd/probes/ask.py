@@ -1,7 +1,5 @@
 """Check probes by querying Prometheus and HTTP servers, each within one deadline."""
 
-from __future__ import annotations
-
 import math
 import socket
 import ssl

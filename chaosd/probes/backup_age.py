@@ -1,7 +1,5 @@
 """Find out how old the newest backup is, from Prometheus or from a file."""
 
-from __future__ import annotations
-
 import math
 import stat
 from collections.abc import Iterator

@@ -12,8 +12,6 @@ https://chaostoolkit.org/reference/api/experiment/
 environment.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 :mod:`chaosd.probes.ask` checks each probe every 10 seconds, so nothing here waits.
 """
 
-from __future__ import annotations
-
 import math
 import operator
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Whether the matchers of ``alerts`` can fit an alert of Prometheus' rules. Pure."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter
@@ -40,7 +38,7 @@ class Matcher(NamedTuple):
         try:
             wanted = json.loads(self.quoted)
             is_equal = bool(re.fullmatch(wanted, value, re.DOTALL)) if is_regex else wanted == value
-        except (ValueError, re.error):  # an escape that only Go has
+        except ValueError, re.error:  # an escape that only Go has
             return True
         return is_equal != self.operator.startswith("!")
 

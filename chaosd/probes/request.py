@@ -1,7 +1,5 @@
 """Send a GET with the token and the headers that the configuration names."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from chaosd.calls import NotSent

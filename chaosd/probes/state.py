@@ -1,7 +1,5 @@
 """What a process knows about its probes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

@@ -4,8 +4,6 @@
 passes empty ones. So etcd is started on the restored data, and asked what it holds.
 """
 
-from __future__ import annotations
-
 import errno
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """Ask the restored etcd whose data it holds, and from when. It is never asked for a Secret."""
 
-from __future__ import annotations
-
 import re
 import time
 from contextlib import suppress

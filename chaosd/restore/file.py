@@ -4,8 +4,6 @@ A snapshot is a bbolt database, followed by its SHA-256. The database begins wit
 which say how long it is. (etcd: etcdutl/snapshot/v3_snapshot.go; bbolt: internal/common/meta.go)
 """
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import hashlib
@@ -102,7 +100,7 @@ def _read_pieces(file: IO[bytes], stack: ExitStack) -> Iterator[bytes]:
             yield piece
     except EOFError:
         raise CheckFailed(Outcome.TRUNCATED, "The compressed file ends too early.") from None
-    except (zlib.error, lzma.LZMAError, zipfile.BadZipFile):
+    except zlib.error, lzma.LZMAError, zipfile.BadZipFile:
         raise damaged from None
     except OSError as error:
         if error.errno is None:  # from gzip or bz2, which may quote the data
@@ -137,7 +135,7 @@ def _open_zip_member(file: IO[bytes], stack: ExitStack) -> IO[bytes]:
             detail = f"The zip file holds {len(members)} files, and must hold only the snapshot."
             raise CheckFailed(Outcome.UNREADABLE, detail)
         return stack.enter_context(archive.open(members[0]))
-    except (RuntimeError, ValueError):
+    except RuntimeError, ValueError:
         detail = "The zip file is encrypted, or has a format that chaosd can't read."
         raise CheckFailed(Outcome.UNREADABLE, detail) from None
 

@@ -1,7 +1,5 @@
 """Run the user's etcdutl and etcd. What they print may quote a backup, so it is never passed on."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import re

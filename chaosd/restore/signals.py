@@ -1,7 +1,5 @@
 """End a check on Ctrl-C, SIGTERM or SIGHUP, without leaving a copy or an etcd behind."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager

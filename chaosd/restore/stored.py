@@ -4,8 +4,6 @@ https://kubernetes.io/docs/reference/using-api/api-concepts/#protobuf-encoding
 The numbers of fields are from generated.proto in k8s.io/apimachinery and k8s.io/api.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """HTTP over a Unix socket, which urllib3 lacks."""
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What a rule says about an object, and how a fix is written down."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import NamedTuple
 

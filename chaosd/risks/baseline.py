@@ -1,7 +1,5 @@
 """Compares findings with those of an earlier run."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Hashable, Sequence
 from typing import NamedTuple

@@ -5,8 +5,6 @@ cluster. Real pods count only where no template foretells them: for owners that 
 for labels that are set while a pod runs.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 

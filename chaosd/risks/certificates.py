@@ -1,7 +1,5 @@
 """Certificates that will expire, as far as they can be seen without reading Secrets."""
 
-from __future__ import annotations
-
 import base64
 import ssl
 from collections.abc import Iterator
@@ -104,7 +102,7 @@ def _expiry(pem: bytes) -> datetime | None:
 
     try:
         return x509.load_pem_x509_certificate(pem).not_valid_after_utc
-    except (ValueError, x509.InvalidVersion):
+    except ValueError, x509.InvalidVersion:
         return None
 
 

@@ -3,8 +3,6 @@
 Only totals are kept of pods, so memory grows with workloads and nodes, not with pods.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from datetime import datetime

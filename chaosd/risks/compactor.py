@@ -1,7 +1,5 @@
 """Makes objects small, so that those of a large cluster fit into memory together."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Hashable, Mapping, Sequence
 from itertools import islice

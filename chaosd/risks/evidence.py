@@ -1,7 +1,5 @@
 """Reads the evidence about workloads: the workloads, their kills and the nightly findings."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial

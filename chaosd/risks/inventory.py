@@ -1,8 +1,6 @@
 """What a scan has read from a cluster. Selectors and budgets end at their namespace, so each
 namespace can be judged alone, and memory grows with the largest one instead of the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from sys import intern
 from typing import Any

@@ -1,7 +1,5 @@
 """The kinds of objects that the rules know, and the type that each is decoded into."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """The nightly scan for risks, which the leader runs."""
 
-from __future__ import annotations
-
 from datetime import datetime, time, timedelta
 from zoneinfo import ZoneInfo
 
@@ -77,7 +75,7 @@ class Night(Struct, frozen=True):
         """Decode what :meth:`encode` wrote. Anything else means that there was no scan yet."""
         try:
             night = _NIGHT_DECODER.decode(unpack(text))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return cls()
         risks = upgrade_risks(
             night.found,

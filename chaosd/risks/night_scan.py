@@ -1,7 +1,5 @@
 """What the nightly scan reads, and how it bounds its findings for a ConfigMap."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, TypeVar
 

@@ -1,7 +1,5 @@
 """Kubernetes objects as the rules read them, with only the fields that some rule needs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Operators that keep a budget closed on purpose, and make way for a drain themselves."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from chaosd.risks.objects import Budget

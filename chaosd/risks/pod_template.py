@@ -1,7 +1,5 @@
 """A workload's pod template, with only the fields that some rule needs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """What a pod template says about its ports: which ones are open, and which serve only metrics."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """What past kills have shown of the workloads that findings are about."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import structs

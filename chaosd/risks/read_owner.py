@@ -1,7 +1,5 @@
 """Read who owns one workload, without a scan of the cluster."""
 
-from __future__ import annotations
-
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import Forbidden
 from chaosd.config.model import Configuration

@@ -1,7 +1,5 @@
 """Reads which revision each workload has now: older kills count only if its setup is the same."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from chaosd.api_client import resources

@@ -6,8 +6,6 @@ Each finding points at the field that causes it, or at the nearest key above. It
 to the Git root.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections import Counter

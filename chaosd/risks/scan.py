@@ -1,7 +1,5 @@
 """Scans a cluster for findings. Nothing has to be installed in it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Which policies take each service of a report, judged by its manifest and without its pods."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 

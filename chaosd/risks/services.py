@@ -1,7 +1,5 @@
 """Lists the services of a report, and keeps of each only what the report needs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from chaosd.api_client import resources

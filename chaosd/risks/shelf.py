@@ -3,8 +3,6 @@
 A list for each namespace would need no shelf, but thousands of requests.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterable, Iterator
 from itertools import islice

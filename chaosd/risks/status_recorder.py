@@ -1,7 +1,5 @@
 """Records each service's status once a night, beside the findings of the scan for risks."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from msgspec.structs import replace

@@ -3,8 +3,6 @@
 An exemption needs a fact. A mere hint, such as a word in an image's name, only withholds a patch.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from functools import lru_cache

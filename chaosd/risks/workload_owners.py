@@ -1,7 +1,5 @@
 """Finds the owners of the workloads in a report, by the same labels as risks and messages."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from functools import cached_property
 

@@ -1,7 +1,5 @@
 """Reads what the forecast of a zone's failure needs. It only lists objects."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 

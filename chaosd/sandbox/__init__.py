@@ -15,8 +15,6 @@ writes.py and evictions.py (what requests do); api.py (how they fail). Traffic t
 services.py, kube_proxy.py and pod_server.py.
 """
 
-from __future__ import annotations
-
 from chaosd.sandbox import scenarios
 from chaosd.sandbox.api import Api
 from chaosd.sandbox.clock import ManualClock

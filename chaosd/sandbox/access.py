@@ -1,7 +1,5 @@
 """Authentication and authorization: an optional bearer token, and rules that deny."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 It wraps the plain responses of rest.py with faults, denials and a journal.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from datetime import timedelta

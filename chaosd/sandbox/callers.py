@@ -1,7 +1,5 @@
 """Imitates the freeze helper's summary of who sent to a frozen pod."""
 
-from __future__ import annotations
-
 from chaosd.sandbox.annotations import PREFIX, seconds_of
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.freezes import Freeze

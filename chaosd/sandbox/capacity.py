@@ -1,7 +1,5 @@
 """Whether a pod's requests fit on a node. Both the scheduler and the kubelet check this."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Virtual time, for tests on the sandbox."""
 
-from __future__ import annotations
-
 import threading
 from datetime import UTC, datetime, timedelta
 

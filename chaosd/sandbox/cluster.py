@@ -1,7 +1,5 @@
 """The store: objects by kind, namespace and name, with one revision counter and its history."""
 
-from __future__ import annotations
-
 import random
 import threading
 import uuid

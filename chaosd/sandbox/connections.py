@@ -1,7 +1,5 @@
 """Connections that can be cut: faults end them without an answer."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

@@ -1,7 +1,5 @@
 """The sandbox's own routes below /sandbox/: faults, denials, and what the cluster saw."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sized
 

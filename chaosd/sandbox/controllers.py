@@ -4,8 +4,6 @@ One controller manages the pods of every kind of workload. Controllers react ins
 scheduler and the kubelets take time.
 """
 
-from __future__ import annotations
-
 import hashlib
 import heapq
 from collections import OrderedDict, deque

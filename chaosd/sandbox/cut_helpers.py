@@ -1,7 +1,5 @@
 """Imitates the helper program's `cut`, with its exit codes and its report."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from chaosd.sandbox.cluster import Cluster

@@ -1,7 +1,5 @@
 """What the API server says about itself: health, version, kinds and OpenAPI."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -3,8 +3,6 @@
 The leader is read from the Lease or the label each time, so editing them changes who leads.
 """
 
-from __future__ import annotations
-
 import random
 import uuid
 from collections.abc import Callable

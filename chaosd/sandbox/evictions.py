@@ -5,8 +5,6 @@ precondition that fails has already cost the budget.
 https://kubernetes.io/docs/concepts/scheduling-eviction/api-eviction/
 """
 
-from __future__ import annotations
-
 import math
 from datetime import datetime, timedelta
 

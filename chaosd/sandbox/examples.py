@@ -1,7 +1,5 @@
 """The clusters of `chaosd sandbox`, with something to kill and reasons not to (docs/sandbox.md)."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from functools import partial
 

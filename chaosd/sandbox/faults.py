@@ -1,7 +1,5 @@
 """Injected faults: what can go wrong between a client and an API server."""
 
-from __future__ import annotations
-
 import random
 import re
 import threading

@@ -1,7 +1,5 @@
 """Imitates the helper program's `freeze` and `thaw`, with its exit codes and reports."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 

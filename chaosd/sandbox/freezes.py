@@ -1,7 +1,5 @@
 """Which containers are frozen, and when they were. No Kubernetes object shows that."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Literal, TypeAlias

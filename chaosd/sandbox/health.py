@@ -3,8 +3,6 @@
 https://kubernetes.io/docs/concepts/configuration/liveness-readiness-startup-probes/
 """
 
-from __future__ import annotations
-
 import random
 import re
 from collections import defaultdict

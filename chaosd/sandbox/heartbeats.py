@@ -1,7 +1,5 @@
 """The Leases by which kubelets show that they are alive. Only nodes that were given one have it."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from chaosd.sandbox.cluster import Cluster

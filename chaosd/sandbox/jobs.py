@@ -1,7 +1,5 @@
 """Jobs that finish: those whose pods have the annotation `run-seconds`. Others run forever."""
 
-from __future__ import annotations
-
 from chaosd.sandbox.cluster import Change, Cluster
 from chaosd.sandbox.objects import (
     Json,

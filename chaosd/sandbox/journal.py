@@ -1,7 +1,5 @@
 """What the cluster saw: each request, and each pod that somebody removed through the API."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ privileges, that can only be imitated for all clients at once. So the port is cl
 its pods listens. While only some do, a connection to one of the others is accepted and reset.
 """
 
-from __future__ import annotations
-
 import random
 import selectors
 import socket

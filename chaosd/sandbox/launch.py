@@ -4,8 +4,6 @@ Linux sends the signal when the *thread* that started the process ends, and keep
 across execve(2): see PR_SET_PDEATHSIG in prctl(2).
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import signal

@@ -1,7 +1,5 @@
 """A TCP port on loopback that pods and Services open and close at any moment."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Callable

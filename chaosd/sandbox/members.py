@@ -4,8 +4,6 @@ Each pod has its own address in 127.0.0.0/8, all of which is local on Linux. So 
 the same ports, as in a real cluster.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -4,8 +4,6 @@ Stored objects are never changed in place: copy one with `thaw`, change the copy
 the cluster. That makes snapshots and watch history free.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from ipaddress import ip_address

@@ -1,7 +1,5 @@
 """A fast clock that waits for a busy machine."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The HTTP server inside a pod: where it listens, and what it answers."""
 
-from __future__ import annotations
-
 import socket
 import time
 from contextlib import suppress

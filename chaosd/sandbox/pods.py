@@ -3,8 +3,6 @@
 Nothing runs inside a pod, so they also imitate the program of chaosd's helper pods.
 """
 
-from __future__ import annotations
-
 import random
 from collections import defaultdict
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A kubelet for pods that have a real process inside, such as the members of members.py."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime, timedelta
 from enum import Enum

@@ -6,8 +6,6 @@ anything else is refused, never half read.
 https://kubernetes.io/docs/reference/using-api/api-concepts/#protobuf-encoding
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Literal, TypeAlias

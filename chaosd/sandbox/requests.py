@@ -1,7 +1,5 @@
 """The API's requests, responses and errors, independent of any socket."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from functools import lru_cache

@@ -3,8 +3,6 @@
 https://kubernetes.io/docs/reference/using-api/api-concepts/ (chunking, watches, response forms).
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import re

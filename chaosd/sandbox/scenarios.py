@@ -1,7 +1,5 @@
 """Functions that fill a cluster. Each stores one thing; `settle` makes everything Ready at once."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import timedelta
 from typing import Any, TypedDict, Unpack

@@ -1,7 +1,5 @@
 """The simulated scheduler: chooses a node for a pod."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from chaosd.sandbox.capacity import find_shortage

@@ -1,7 +1,5 @@
 """The sandbox over HTTP: a server around `Api.handle`, a controller thread, and their clock."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time
@@ -134,7 +132,7 @@ def proxy(cluster: Cluster, http: HttpRequest) -> HttpResponse:
             return HttpResponse(response.read(), response.status)
     except ConnectionRefusedError:
         return HttpResponse(f"no pod of Service {'/'.join(key)} takes requests\n", 503)
-    except (OSError, HTTPException):
+    except OSError, HTTPException:
         return HttpResponse(f"a pod of Service {'/'.join(key)} didn't answer\n", 502)
 
 

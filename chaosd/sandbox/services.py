@@ -3,8 +3,6 @@
 https://kubernetes.io/docs/concepts/services-networking/endpoint-slices/
 """
 
-from __future__ import annotations
-
 import uuid
 
 from chaosd.sandbox.cluster import NAME_ALPHABET, Cluster

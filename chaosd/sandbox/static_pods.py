@@ -1,7 +1,5 @@
 """Nodes of a control plane with their static pods, as kubeadm sets them up."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from chaosd.sandbox.cluster import Cluster

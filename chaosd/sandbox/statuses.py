@@ -1,7 +1,5 @@
 """Writes the status of pods and of their containers, as a kubelet does."""
 
-from __future__ import annotations
-
 import hashlib
 from datetime import datetime
 

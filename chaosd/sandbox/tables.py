@@ -1,7 +1,5 @@
 """The Table form of a response, which `kubectl get` prints."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from chaosd.sandbox.objects import Json, Resource, field, is_deleting, is_ready

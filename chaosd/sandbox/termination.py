@@ -3,8 +3,6 @@
 It follows `killContainer` in k8s.io/kubernetes/pkg/kubelet/kuberuntime.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

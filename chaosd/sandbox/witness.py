@@ -1,7 +1,5 @@
 """A witness (docs/witness.md) whose metrics follow a script, on the cluster's clock."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

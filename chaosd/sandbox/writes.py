@@ -4,8 +4,6 @@ It only validates what chaosd relies on being refused, and what chaosd or the co
 read. The tests in tests/contract check the rest against a real API server.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Annotated, Any
 

@@ -3,8 +3,6 @@
 Nothing here knows the cluster or the ledger.
 """
 
-from __future__ import annotations
-
 import zoneinfo
 
 # Windows follow the pinned tzdata everywhere. Python prefers the system's files, which may be years

@@ -1,7 +1,5 @@
 """Days of each month: by number, counted from its end, or by weekday."""
 
-from __future__ import annotations
-
 import re
 from calendar import monthrange
 from dataclasses import dataclass
@@ -63,7 +61,7 @@ def parse_month_days(text: str) -> MonthDays:
             else:
                 ordinal, _, name = lower.partition(" ")
                 weekdays.add((_ORDINALS[ordinal], day_number(name)))
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             problem = f"{part[:_MAX_QUOTED]!r} is not a day of the month"
             raise ValueError(f"{problem}: write days such as {_EXAMPLES}") from None
     return MonthDays(", ".join(parts), frozenset(numbers), frozenset(weekdays))

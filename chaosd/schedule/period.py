@@ -1,7 +1,5 @@
 """The boundaries of a ``dates`` rule, and the rule that begins or ends at a time of day."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """When attempts are due: ``every``, ``cron`` and ``meanTimeBetweenKills``, from a seed."""
 
-from __future__ import annotations
-
 import hashlib
 import math
 import random

@@ -1,7 +1,5 @@
 """Read days of the week and times of day, as people write them."""
 
-from __future__ import annotations
-
 import re
 
 from chaosd.text import closest_match
@@ -72,7 +70,7 @@ def _correct_days(text: str) -> str | None:
     corrected = " ".join(_WORD.sub(correct, text).split())
     try:
         _read_days(corrected)
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return None
     return corrected
 

@@ -4,8 +4,6 @@ An instant is *strikeable* if the windows stay open from then until the policy's
 kill may start.
 """
 
-from __future__ import annotations
-
 import re
 import warnings
 from bisect import bisect_left, bisect_right

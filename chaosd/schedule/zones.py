@@ -1,7 +1,5 @@
 """Read the name of a time zone. A hint never names a zone that may have another time."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import suppress

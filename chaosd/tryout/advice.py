@@ -1,7 +1,5 @@
 """The last line of the account, for somebody who has no chaosd to ask and no policy to change."""
 
-from __future__ import annotations
-
 import shlex
 
 from chaosd.evidence.assessment import Assessment

@@ -1,7 +1,5 @@
 """Search for an installed chaosd, whose halts, windows and limits ``chaosd try`` would bypass."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from chaosd.api_client.api import Api

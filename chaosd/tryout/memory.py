@@ -1,7 +1,5 @@
 """A stored object that lasts only as long as this process."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from http import HTTPStatus
 from threading import Lock

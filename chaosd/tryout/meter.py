@@ -4,8 +4,6 @@ No cluster IP or pod IP is called, because on the user's network it may belong t
 So ``chaosd.io/check-path`` and ``chaosd.io/slow-path`` are ignored.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.kill.measurement_plan import DoorPlan, MeasurementPlan

@@ -1,7 +1,5 @@
 """Parse the workload that ``chaosd try`` is given."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

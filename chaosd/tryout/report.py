@@ -1,7 +1,5 @@
 """What ``chaosd try`` has in place of the daemon's log and metrics."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

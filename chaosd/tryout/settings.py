@@ -1,7 +1,5 @@
 """The configuration of ``chaosd try``. No file or environment variable has a say in it."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

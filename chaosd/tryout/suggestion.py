@@ -1,7 +1,5 @@
 """Find a URL that the caller could pass to ``--url``. It is only printed, never called."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from chaosd.api_client.api import Api

@@ -1,7 +1,5 @@
 """The pods that ``chaosd try`` may evict. It only adds reasons to those of the daemon."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime
 from threading import Event

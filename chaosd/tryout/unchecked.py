@@ -1,7 +1,5 @@
 """What ``chaosd try`` may be unable to check, and says before it asks."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 

@@ -1,7 +1,5 @@
 """The actions on pods that owners accept: the annotation ``chaosd.io/actions``. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from chaosd.config.model import Action, Policy, TargetKind

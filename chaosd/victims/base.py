@@ -1,7 +1,5 @@
 """The names that plug-ins import (docs/victims.md). They are defined in ``target``."""
 
-from __future__ import annotations
-
 from chaosd.victims.target import (
     Candidate,
     Examined,

@@ -3,8 +3,6 @@
 chaosd works that out first, because even a refused eviction can use up the budget.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace

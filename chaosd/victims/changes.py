@@ -1,7 +1,5 @@
 """A base for plug-ins that change a workload for a while, and then change it back."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Iterator, Sequence
 from datetime import datetime
@@ -190,7 +188,7 @@ class ChangedWorkloads(PodTarget):
         }
         try:
             self._reads.merge(key, _patch(workload, revert, **{STRUCK: None, FENCED: None}), None)
-        except (Conflict, NotFound):
+        except Conflict, NotFound:
             return Undone(done=False, detail=f"{key} changed meanwhile: tried again")
         except Invalid as error:  # its message may quote the whole workload
             refused = f"the API server refuses to change {key} back ({error.status})"

@@ -12,8 +12,6 @@ etcd cluster has a guard of its own, and needs no consent. The draw, the last ch
 all ask here. What a witness then allows is in :mod:`chaosd.victims.witness.claims`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """The revisions of custom workloads, such as Argo Rollouts, as their ReplicaSets show them."""
 
-from __future__ import annotations
-
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import WorkloadKey

@@ -1,7 +1,5 @@
 """The dependencies that a workload's owner allows chaosd to cut it off from. Pure."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from ipaddress import ip_network

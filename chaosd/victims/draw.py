@@ -1,7 +1,5 @@
 """Choose among candidates at random, repeatably for a seed."""
 
-from __future__ import annotations
-
 import hashlib
 import heapq
 from collections.abc import Callable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Whether a workload or pod may be killed: the policy's selection, age, rollouts and Jobs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime, timedelta

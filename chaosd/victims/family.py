@@ -6,8 +6,6 @@ LeaderWorkerSet controls only the StatefulSet of its leaders, and each leader's 
 workers, so those are found by their label. Each member has its own opt-in, results and history.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The interface of a guard. :mod:`chaosd.kill.guards` lists the guards, and asks them."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Protocol
 

@@ -18,8 +18,6 @@ Exit code 4 means ``killed`` if the cluster shows the kill, and otherwise ``refu
 node rejects the helper of a reboot, that can take a minute to show.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta

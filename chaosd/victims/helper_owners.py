@@ -1,7 +1,5 @@
 """Which helper pods the ledger accounts for. All others are strays. Pure."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from chaosd.k8s.pods import INTENT_LABEL, Pod

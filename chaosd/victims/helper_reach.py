@@ -1,7 +1,5 @@
 """Why a helper pod could not start on a node, or not reach its victim there. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from chaosd.k8s.meta import find_condition

@@ -1,7 +1,5 @@
 """What the ledger says about a step that a helper pod carries out. Pure."""
 
-from __future__ import annotations
-
 import math
 
 from msgspec.structs import replace

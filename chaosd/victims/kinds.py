@@ -1,7 +1,5 @@
 """What is known about each kind of victim without asking a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import timedelta
 

@@ -4,8 +4,6 @@ Its pods may vote, as in Raft, and nothing in Kubernetes says whether they do. A
 consent: ``maxUnavailable: 50%`` is rounded up, and lets two of three pods go.
 """
 
-from __future__ import annotations
-
 from chaosd.k8s import owner_keys
 from chaosd.k8s.owner_keys import ALLOW_OUTAGE
 from chaosd.k8s.workloads import Workload

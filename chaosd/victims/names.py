@@ -8,8 +8,6 @@ an int in which bit ``n`` stands for position ``n``.
 Most patterns, like ``^api-.*$``, have so few ways through them that `re` is safe, and much faster.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Opt-in labels and vetoes, including pauses and a team's own windows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import datetime, timedelta
 from functools import lru_cache
@@ -192,7 +190,7 @@ def _pause_detail(text: str, scope: Scope) -> str | None:
             until = until.replace(tzinfo=ZoneInfo(zone))
             written += f" 00:00 {zone}"
         return f"paused until {written}" if until > scope.now else None
-    except (ValueError, TypeError, OverflowError):  # invalid, ambiguous, or without a time zone
+    except ValueError, TypeError, OverflowError:  # invalid, ambiguous, or without a time zone
         return f"paused by {text[:60]!r}: write a date, or a time such as 2026-12-24T18:00:00Z"
 
 

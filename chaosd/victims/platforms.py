@@ -4,8 +4,6 @@ Refusals and the table of ``chaosd check --cluster`` come from here. docs/platfo
 table up, and lists the sources.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import StrEnum
 

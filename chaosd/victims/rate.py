@@ -3,8 +3,6 @@
 If both set one, the lower rate counts: as with vetoes, neither can undo the other's caution.
 """
 
-from __future__ import annotations
-
 import re
 from datetime import timedelta
 from functools import lru_cache

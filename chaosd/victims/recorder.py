@@ -1,7 +1,5 @@
 """What guards need of the leader to store their findings. ``chaosd.kill.context`` provides it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Protocol
 

@@ -15,8 +15,6 @@ What it reads is always the same. What it may change depends on the policies. ``
 - ``risks``, ``clusterRisks``: like ``read`` and ``cluster``, for the nightly risk scan.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from types import MappingProxyType

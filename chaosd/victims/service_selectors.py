@@ -1,7 +1,5 @@
 """Tell from a manifest that no Service can select a workload's pods, without reading them."""
 
-from __future__ import annotations
-
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed
 from chaosd.k8s.meta import Texts

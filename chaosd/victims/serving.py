@@ -8,8 +8,6 @@ tolerance isn't measured, so ``spareFailed`` doesn't prevent the next one. A bro
 serve, and uses one disruption of its budget.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from chaosd.actions import facts_of_policy

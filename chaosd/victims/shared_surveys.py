@@ -3,8 +3,6 @@
 Most policies search the same lists, and differ only in their selectors. An attempt shares nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from enum import Enum, auto
 

@@ -7,8 +7,6 @@ own key, so the sign is any blocking taint that the pod doesn't tolerate.
 its replacement matters.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from chaosd.api_client.cluster import ClusterClient

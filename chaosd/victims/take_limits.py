@@ -1,7 +1,5 @@
 """Whether limits can ever allow a ``take`` of so many pods. Pure, so that a plan can ask too."""
 
-from __future__ import annotations
-
 from chaosd.config.take import MAX_PODS
 from chaosd.reasons import Code, Reason
 from chaosd.victims.target import Scope

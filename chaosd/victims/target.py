@@ -3,8 +3,6 @@
 Plug-ins import most of these through ``base``. Their fields, and the order of fields, are public.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any, ClassVar, Protocol

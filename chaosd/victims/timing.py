@@ -1,7 +1,5 @@
 """When pods and nodes recovered, by their own Ready conditions, and related time limits."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """What a survey yields in place of the objects that it could not list."""
 
-from __future__ import annotations
-
 from chaosd.victims.target import Candidate
 
 

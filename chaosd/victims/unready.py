@@ -1,7 +1,5 @@
 """What the cluster says about a replacement that is missing, or isn't Ready."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from datetime import datetime

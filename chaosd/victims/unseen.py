@@ -9,8 +9,6 @@ This is worked out from the open intents and is not stored: a budget can cover t
 workloads, and can be created after the kill.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

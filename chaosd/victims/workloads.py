@@ -1,7 +1,5 @@
 """Workloads and their pods, as the API server lists them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import partial
 from typing import TypeVar

@@ -1,7 +1,5 @@
 """Passwords: where they come from, and keeping them out of URLs and logs."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from pathlib import Path

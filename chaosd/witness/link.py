@@ -1,7 +1,5 @@
 """A connection whose calls all end in time, and fail with one kind of error."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine, Sequence
 from typing import Any, TypeVar

@@ -1,7 +1,5 @@
 """The numbers as Prometheus metrics. docs/witness.md has the contract."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """The time without a successful write."""
 
-from __future__ import annotations
-
 _MIN_GAP_SECONDS = 1.0
 
 

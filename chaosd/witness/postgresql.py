@@ -4,8 +4,6 @@ Each call is one statement, with no parameters, no name and no state in the sess
 are put into SQL. deploy/witnesses/postgresql.sql creates the table.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Sequence

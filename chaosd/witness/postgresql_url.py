@@ -5,8 +5,6 @@ are translated or dropped. One that protects the connection is never dropped, bu
 Errors name an option, and never its value.
 """
 
-from __future__ import annotations
-
 import configparser
 import os
 import re
@@ -130,7 +128,7 @@ def _read_service(name: str, environ: Mapping[str, str]) -> Mapping[str, str]:
     default = os.path.expanduser("~/.pg_service.conf")
     try:
         services.read(environ.get("PGSERVICEFILE", default))
-    except (configparser.Error, UnicodeError):
+    except configparser.Error, UnicodeError:
         raise Unusable("can't read the service file: check its syntax") from None
     return services[name] if services.has_section(name) else {}
 

@@ -4,8 +4,6 @@ The slots are the members of one sorted set, because ``ZADD GT`` (Redis 6.2) can
 The driver's plain connections are used: its clients would retry, and so hide failures.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Which replicas have kept up with the primary, and for how long."""
 
-from __future__ import annotations
-
 from collections import deque
 
 from chaosd.witness.store import Status

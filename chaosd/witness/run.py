@@ -1,7 +1,5 @@
 """The running witness: one loop writes, and another reads the writes back."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import time

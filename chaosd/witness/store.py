@@ -1,7 +1,5 @@
 """What a witness needs from a database."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol

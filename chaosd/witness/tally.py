@@ -1,7 +1,5 @@
 """Everything that a witness knows, and the numbers that it reports."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal, get_args

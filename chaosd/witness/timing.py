@@ -1,7 +1,5 @@
 """How often a witness acts, and how long it waits."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -4,8 +4,6 @@ A write raises the stamp in one slot, and never lowers it. So a write that arriv
 a newer one, and a stamp below an acknowledged one can only mean that the store went back in time.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Mapping
 from dataclasses import dataclass

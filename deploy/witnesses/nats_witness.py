@@ -5,8 +5,6 @@ Create its stream first, with as many replicas as your own streams have:
     nats stream add WITNESS --subjects witness --replicas 3 --max-age 2h --defaults
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

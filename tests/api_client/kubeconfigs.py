@@ -1,7 +1,5 @@
 """Builds kubeconfigs for tests."""
 
-from __future__ import annotations
-
 from typing import Any
 
 Json = dict[str, Any]

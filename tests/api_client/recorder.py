@@ -1,7 +1,5 @@
 """A server on loopback that records each client's identity and route."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import threading

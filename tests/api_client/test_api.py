@@ -1,7 +1,5 @@
 """Typed requests: pages, retries of reads, writes that are sent once."""
 
-from __future__ import annotations
-
 import json
 import threading
 import weakref

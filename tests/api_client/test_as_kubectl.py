@@ -4,8 +4,6 @@ The real kubectl takes part. Rules: https://kubernetes.io/docs/concepts/configur
 organize-cluster-access-kubeconfig/, and client-go where that is silent.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """One request: counted, its errors raised."""
 
-from __future__ import annotations
-
 import contextlib
 
 import msgspec

@@ -1,7 +1,5 @@
 """The process's clock: how responses set it, and when it can't be trusted."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Reads ask for gzip, unless the kubeconfig says not to."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from http.server import BaseHTTPRequestHandler, HTTPServer

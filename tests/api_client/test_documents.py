@@ -1,7 +1,5 @@
 """The ledger's ConfigMap and the Lease, changed by compare-and-swap."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Answers of the API server become exceptions by their status."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Lists of objects that are as large as the API server allows."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 from urllib.parse import parse_qs, urlsplit

@@ -1,7 +1,5 @@
 """Tainting and untainting nodes of a simulated cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """Times that the API server stores and Python can't hold."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.api_client.resources import LEASES

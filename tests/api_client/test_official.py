@@ -1,7 +1,5 @@
 """The official client's transport over real HTTP, against the sandbox and faulty servers."""
 
-from __future__ import annotations
-
 import logging
 import socket
 import threading

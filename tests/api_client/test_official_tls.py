@@ -1,7 +1,5 @@
 """TLS to the API server, as on Amazon EKS: certificates without key identifiers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

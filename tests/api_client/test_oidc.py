@@ -1,7 +1,5 @@
 """Expired ID tokens of an ``oidc`` auth-provider are refreshed, in turns with the real kubectl."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """Reading, deleting and evicting pods of a simulated cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

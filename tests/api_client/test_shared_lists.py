@@ -1,7 +1,5 @@
 """Many reads of a kind are answered from one list, as the API server would answer them."""
 
-from __future__ import annotations
-
 from itertools import chain
 
 import pytest

@@ -3,8 +3,6 @@
 Which kubeconfig means what is in test_as_kubectl.py.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """A shared browser, and a daemon in the sandbox for it to visit."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Starts Chromium without the parts that no page sees."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 

@@ -1,7 +1,5 @@
 """Finds defects in a page that renders without visible errors."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from axe_playwright_python.sync_playwright import Axe

@@ -1,7 +1,5 @@
 """Puts the daemon in the sandbox into the states that browser tests need."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from datetime import datetime

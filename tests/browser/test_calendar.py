@@ -1,7 +1,5 @@
 """The calendar and the page of one policy, as a visitor gets to them."""
 
-from __future__ import annotations
-
 import re
 
 from tests.browser.page_checks import violations, wider_than_the_screen

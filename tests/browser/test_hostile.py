@@ -1,7 +1,5 @@
 """Text from the cluster is escaped, and never becomes markup."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import quote

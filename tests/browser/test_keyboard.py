@@ -1,7 +1,5 @@
 """Everything can be reached by keyboard, in order, with a visible focus."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.browser.visit import DESKTOP, PHONE, VIEWS, Visitor, still

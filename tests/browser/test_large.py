@@ -1,7 +1,5 @@
 """With 15,000 workloads the page stays small: it shows what a person reads, and counts the rest."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator
 

@@ -1,7 +1,5 @@
 """An open page updates itself, and keeps the focus, input and scroll position."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The matrix of workloads, filtered without JavaScript."""
 
-from __future__ import annotations
-
 from tests.browser.visit import PHONE, Visitor
 
 

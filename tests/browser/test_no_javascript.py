@@ -1,7 +1,5 @@
 """Without JavaScript the page is complete, as of when it was loaded."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.browser.visit import VIEWS, Visitor, still

@@ -1,7 +1,5 @@
 """Somebody on call asks whether it was chaosd, and what it does next."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """An owner goes from a failed kill to its patch, and on to a confirmed fix."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import yaml

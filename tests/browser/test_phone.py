@@ -1,7 +1,5 @@
 """On a phone, tables show every cell, split no word, and stay tables for screen readers."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

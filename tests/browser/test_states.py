@@ -1,7 +1,5 @@
 """The home page shows problems and stays readable."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import Browser, Page
 

@@ -1,7 +1,5 @@
 """Each view is complete and readable in each size and colour scheme."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.browser.page_checks import violations, wider_than_the_screen

@@ -1,7 +1,5 @@
 """Browser tabs that record every error."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

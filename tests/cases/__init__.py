@@ -1,7 +1,5 @@
 """Manifests and configurations that are easy to misjudge. Each begins with its right answer."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

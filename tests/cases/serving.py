@@ -1,7 +1,5 @@
 """Puts a case into the sandbox, with servers that insist on a header."""
 
-from __future__ import annotations
-
 from chaosd.sandbox.listener import Listener
 from chaosd.sandbox.pods import Kubelet
 from chaosd.sandbox.scenarios import add

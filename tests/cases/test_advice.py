@@ -1,7 +1,5 @@
 """The cases in which chaosd's advice could do harm, and their relatives."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """The cases that are configurations: windows, first kills, and nodes or members that change."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

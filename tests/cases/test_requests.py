@@ -1,7 +1,5 @@
 """The cases in which chaosd has to find a request that the application accepts."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.evidence.outcome import Outcome

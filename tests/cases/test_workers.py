@@ -1,7 +1,5 @@
 """What kills and ``explain`` say about workers."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

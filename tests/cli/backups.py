@@ -1,7 +1,5 @@
 """Backup files, and folders for running ``chaosd check-backup`` on them."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

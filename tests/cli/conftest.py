@@ -1,7 +1,5 @@
 """The simulated shop that commands run against, and their signal handlers."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Nodes that chaosd has tainted and drained, for tests of commands."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

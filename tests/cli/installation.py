@@ -1,7 +1,5 @@
 """Creates the Deployment and ConfigMap that the chart would install."""
 
-from __future__ import annotations
-
 from tests.cli.shop import FILE, Shop
 
 ZONE = "timezone: Europe/Berlin\n"

@@ -1,7 +1,5 @@
 """Runs ``chaosd sandbox`` in a separate process."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A shop in a simulated cluster behind real HTTP, and a chaosd that leads in it."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager

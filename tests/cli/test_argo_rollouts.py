@@ -1,7 +1,5 @@
 """What the commands say of an Argo Rollout."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,5 @@
 """``chaosd attempt`` and ``chaosd forgive``, over HTTP."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

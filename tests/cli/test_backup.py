@@ -3,8 +3,6 @@
 Shell scripts stand in for etcd here. tests/real/test_restore_drill.py has the real one.
 """
 
-from __future__ import annotations
-
 import errno
 import gzip
 import io

@@ -1,7 +1,5 @@
 """An unreachable cluster gives a short error message, never a traceback."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """``chaosd blockers`` as a command: on recorded clusters, with few permissions, with bad input."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 

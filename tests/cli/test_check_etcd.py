@@ -1,7 +1,5 @@
 """``chaosd check --cluster`` of a declared etcd cluster."""
 
-from __future__ import annotations
-
 from tests.cli.shop import Shop
 from tests.victims.etcd.stub import Stub, http
 

@@ -1,7 +1,5 @@
 """``chaosd check --cluster`` of a policy that needs the helper pod."""
 
-from __future__ import annotations
-
 from tests.cli.shop import Shop
 from tests.support import scenarios
 from tests.support.sandbox import Denial

@@ -1,7 +1,5 @@
 """``chaosd check --cluster`` says what docs/platforms.md says, and ``explain`` names the cause."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

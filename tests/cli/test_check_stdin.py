@@ -1,7 +1,5 @@
 """``chaosd check -``: rendered manifests, or a configuration, on standard input."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

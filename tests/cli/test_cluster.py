@@ -1,7 +1,5 @@
 """``chaosd check --cluster`` and ``chaosd plan`` with a cluster, over HTTP."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import msgspec

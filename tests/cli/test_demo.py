@@ -1,7 +1,5 @@
 """``chaosd sandbox --demo`` tells the same story in each run."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator

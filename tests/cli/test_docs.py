@@ -1,7 +1,5 @@
 """The documentation of the commands matches the commands."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from contextlib import chdir

@@ -1,7 +1,5 @@
 """What the commands say about a drain before it happens."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.cli.shop import Shop, leading

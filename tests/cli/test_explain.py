@@ -1,7 +1,5 @@
 """``chaosd explain``, over HTTP."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.ledger.ledger import Halt, Ledger

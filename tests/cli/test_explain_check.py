@@ -1,7 +1,5 @@
 """``chaosd explain --check`` against the sandbox, whose pods are real servers on loopback."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

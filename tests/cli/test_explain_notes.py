@@ -1,7 +1,5 @@
 """``chaosd explain`` names what chaosd ignores of a workload."""
 
-from __future__ import annotations
-
 from chaosd.ledger.ledger import Ledger
 from tests.cli.shop import WEB, Shop
 from tests.support import scenarios

@@ -1,7 +1,5 @@
 """What commands say of a chaosd that can't make its first ledger."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.daemon.preflight import Preflight

@@ -1,7 +1,5 @@
 """``chaosd forgive`` ends the week in which a workload's host gets no requests."""
 
-from __future__ import annotations
-
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.refusing_hosts import with_refusal
 from tests.cli.shop import WEB

@@ -1,7 +1,5 @@
 """``chaosd forgive`` covers all that a witness has lost so far."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from functools import partial

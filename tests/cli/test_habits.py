@@ -1,7 +1,5 @@
 """What kubectl's users type either works, or prints the command that does."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

@@ -1,7 +1,5 @@
 """``chaosd halt`` and ``chaosd resume``, over HTTP."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

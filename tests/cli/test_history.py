@@ -1,7 +1,5 @@
 """``chaosd history``, over HTTP."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The requests that commands send and the lines that they print, with a year of kills."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A file past its limit is refused by its size, before any of it is read."""
 
-from __future__ import annotations
-
 import io
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """``chaosd ledger``, over HTTP, with and without a leader."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Commands stay cheap and short with many workloads and policies, and keep their answers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import timedelta
 from itertools import product

@@ -1,7 +1,5 @@
 """Nodes in the commands explain, attempt, forgive, plan and check."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import msgspec

@@ -1,7 +1,5 @@
 """Commands outside chaosd's pod don't mistake their own limits for the daemon's."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.ledger.ledger import Ledger

@@ -1,7 +1,5 @@
 """Text that others wrote stays on its line, and can't control a terminal."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """``chaosd status`` says when a change of the configuration has not reached the daemon yet."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """``chaosd plan`` without a cluster."""
 
-from __future__ import annotations
-
 import json
 from datetime import datetime, timedelta
 from itertools import pairwise

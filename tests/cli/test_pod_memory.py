@@ -1,7 +1,5 @@
 """Commands beside the daemon keep to their share of memory. The cgroup is a folder of files."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

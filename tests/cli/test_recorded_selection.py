@@ -1,7 +1,5 @@
 """Selection, on the objects that a real control plane made."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

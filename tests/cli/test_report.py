@@ -1,7 +1,5 @@
 """``chaosd report``, over HTTP."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

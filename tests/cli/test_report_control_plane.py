@@ -1,7 +1,5 @@
 """The report names the failures of etcd and the control plane, which are no services."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import msgspec

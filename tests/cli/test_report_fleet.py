@@ -1,7 +1,5 @@
 """What ``chaosd report`` reads of a fleet: owners, obstacles, custom kinds and the round."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from pathlib import Path
 

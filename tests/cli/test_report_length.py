@@ -1,7 +1,5 @@
 """The report of a namespace or an owner stays within 100 lines, and loses nothing silently."""
 
-from __future__ import annotations
-
 from chaosd.cli.history import fit_report
 from chaosd.evidence.codes import WEAKNESSES
 from chaosd.evidence.fleet.judgement import Evidence

@@ -1,7 +1,5 @@
 """``chaosd risks`` in a shop where nobody opted in, and on manifests."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

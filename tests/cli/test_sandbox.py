@@ -1,7 +1,5 @@
 """``chaosd sandbox``: its scenarios and their configurations."""
 
-from __future__ import annotations
-
 import signal
 import socket
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Links to the sandbox's kills lead to its own page, on whichever port that is."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import httpx

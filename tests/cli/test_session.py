@@ -1,7 +1,5 @@
 """How commands find their configuration, cluster, clock and user name."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from pathlib import Path
 

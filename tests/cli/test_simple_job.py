@@ -3,8 +3,6 @@
 tests/e2e/test_tutorial.py runs the tutorial's kubectl and Helm commands.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

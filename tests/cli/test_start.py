@@ -1,7 +1,5 @@
 """Commands in chaosd's pod wait for memory. tests/e2e runs them under a real limit."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import uuid

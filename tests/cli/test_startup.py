@@ -1,7 +1,5 @@
 """The daemon and the commands start quickly, because they import only what they use."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from functools import partial

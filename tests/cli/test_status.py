@@ -1,7 +1,5 @@
 """``chaosd status``, over HTTP."""
 
-from __future__ import annotations
-
 from chaosd.ledger.ledger import Halt, Ledger
 from tests.cli.shop import WEB, Shop, leading
 from tests.support.sandbox import Rule

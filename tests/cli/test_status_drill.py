@@ -1,7 +1,5 @@
 """`chaosd status` has a line for the restore drill, and knows when its gate is closed."""
 
-from __future__ import annotations
-
 from chaosd.victims.etcd.drill.record import RECORD_NAME, DrillRecord
 from chaosd.victims.etcd.drill.result import DrillResult, Outcome
 from tests.cli.shop import Shop

@@ -1,7 +1,5 @@
 """``chaosd undo`` and ``chaosd halt`` end freezes and cuts while the daemon is dead."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.daemon.wiring import build_context

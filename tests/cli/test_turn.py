@@ -1,7 +1,5 @@
 """Pipelines that run in parallel wait for their turn."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest

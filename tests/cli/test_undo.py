@@ -1,7 +1,5 @@
 """``chaosd undo``, over HTTP."""
 
-from __future__ import annotations
-
 import json
 import re
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """``chaosd attempt --verdict``. A real leader kills, and the test writes the results."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """``chaosd status --watch``, in a process of its own. A hang ends by the timeout of the test."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

@@ -1,7 +1,5 @@
 """Every test of this folder runs on the sandbox; with --real on a real API server too."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Objects to create: as small as an API server takes them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

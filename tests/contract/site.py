@@ -1,7 +1,5 @@
 """One API server, simulated or real, and short ways to talk to it over HTTP."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager

@@ -1,7 +1,5 @@
 """The two sites: one behind the sandbox's HTTP server, one behind a real control plane."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Headers of every response, and responses to bad credentials and paths."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
 

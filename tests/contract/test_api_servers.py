@@ -1,7 +1,5 @@
 """The EndpointSlice of ready API servers, and node addresses."""
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Deleting: preconditions, grace, dry run, and what comes back."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.sandbox.objects import field

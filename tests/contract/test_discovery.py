@@ -1,7 +1,5 @@
 """Discovery: the kinds that the API server offers, and its version."""
 
-from __future__ import annotations
-
 from tests.contract.site import Site
 
 

@@ -1,7 +1,5 @@
 """Compare-and-swap on the ledger's ConfigMap and on the Lease."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """Events that kubectl describe shows."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import msgspec

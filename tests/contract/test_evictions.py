@@ -1,7 +1,5 @@
 """The Eviction API and the budgets it spends."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.contract.manifests import Json, budget, deployment, pod

@@ -1,7 +1,5 @@
 """Touching a pod by its status, so that whatever names its old resourceVersion fails."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

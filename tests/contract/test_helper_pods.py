@@ -1,7 +1,5 @@
 """The API server accepts the helper pod."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """Lists: pages, selectors, continue tokens good, bad and expired, and metadata only."""
 
-from __future__ import annotations
-
 import base64
 
 import msgspec

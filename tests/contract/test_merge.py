@@ -1,7 +1,5 @@
 """A merge patch that applies to exactly one version of a workload."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

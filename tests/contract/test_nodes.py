@@ -1,7 +1,5 @@
 """Nodes, their taints, pods and volumes, and pods that name their node."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from typing import Any

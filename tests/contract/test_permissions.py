@@ -1,7 +1,5 @@
 """Access reviews."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.victims.rights import find_missing_permissions

@@ -1,7 +1,5 @@
 """Facts about workloads, pods, nodes and budgets, as chaosd reads them."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Services, and the EndpointSlices that their controller writes."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 
 from tests.contract.manifests import Json, deployment

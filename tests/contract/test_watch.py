@@ -1,7 +1,5 @@
 """Watches, as far as kubectl and chaosd need them."""
 
-from __future__ import annotations
-
 from functools import partial
 from itertools import groupby
 

@@ -1,7 +1,5 @@
 """Ask ``explain`` about a simulated cluster."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from chaosd.config.model import Select

@@ -1,7 +1,5 @@
 """Waits for a condition, and checks it again whenever it may have changed."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

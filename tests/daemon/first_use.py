@@ -4,8 +4,6 @@ msgspec learns a type when it is first used, and a process in which two threads 
 once may crash, so this forks a new process for each try.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

@@ -1,7 +1,5 @@
 """A fault that blocks one request of an attempt until the test releases it."""
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Sequence

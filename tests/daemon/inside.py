@@ -1,7 +1,5 @@
 """Daemons inside the test's own process: real HTTP, on an accelerated or a virtual clock."""
 
-from __future__ import annotations
-
 import io
 import json
 import logging

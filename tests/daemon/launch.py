@@ -1,7 +1,5 @@
 """Two ways to start ``chaosd`` as a process of its own."""
 
-from __future__ import annotations
-
 import faulthandler
 import multiprocessing
 import os

@@ -1,7 +1,5 @@
 """A clock that a test sets by hand, for threads."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 from chaosd.api_client.clock import ServerClock

@@ -1,7 +1,5 @@
 """Checks the promises against the cluster's journal and the ledger."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from datetime import datetime

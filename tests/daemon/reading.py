@@ -1,7 +1,5 @@
 """Reading a page as a strict browser and a screen reader would."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from html.parser import HTMLParser

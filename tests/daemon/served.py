@@ -4,8 +4,6 @@ Its time is virtual, and passes only in :meth:`Served.until`. So no lease runs o
 too slow, however busy the machine is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field

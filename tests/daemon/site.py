@@ -1,7 +1,5 @@
 """A simulated cluster behind real HTTP, with a configuration file, for daemons to run on."""
 
-from __future__ import annotations
-
 import secrets
 import threading
 from collections.abc import Callable

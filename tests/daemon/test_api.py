@@ -1,7 +1,5 @@
 """``/api/v1`` over real HTTP, of a daemon on a simulated cluster."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """When the leader reads the evidence for its gauges."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """``explain`` says beforehand what a kill can show."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from chaosd.config.model import Action, BudgetMode, Select

@@ -1,7 +1,5 @@
 """What keeps a component of the control plane from being crashed, as ``explain`` says it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Any

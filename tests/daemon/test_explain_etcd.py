@@ -1,7 +1,5 @@
 """``explain`` judges an etcd member by the policies that name its cluster."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """``/why``, the API and ``chaosd explain`` for members of an etcd cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which of an owner's paths can give a pass, and which one chaosd suggests."""
 
-from __future__ import annotations
-
 from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.sandbox.scenarios import HTTP
 from tests.daemon.asked import Asked

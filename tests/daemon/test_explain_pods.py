@@ -1,7 +1,5 @@
 """``explain`` gives every reason of every check, for all workloads or for one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime, timedelta
 

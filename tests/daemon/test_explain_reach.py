@@ -1,7 +1,5 @@
 """``explain`` says which workloads chaosd can reach, and ends with a summary."""
 
-from __future__ import annotations
-
 import yaml
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """A command's shared lists give the answers of the daemon, which reads each object by itself."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from datetime import timedelta

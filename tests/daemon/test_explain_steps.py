@@ -1,7 +1,5 @@
 """Every next step leads somewhere: each test does what ``explain`` says, until it says no more."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field, replace
 from datetime import timedelta

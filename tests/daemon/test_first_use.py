@@ -1,7 +1,5 @@
 """The daemon's threads can decode a kind for the first time concurrently."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

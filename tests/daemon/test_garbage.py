@@ -1,7 +1,5 @@
 """The daemon frees reference cycles after a kill, and spends nothing on that while it is idle."""
 
-from __future__ import annotations
-
 import gc
 import weakref
 

@@ -1,7 +1,5 @@
 """The Accept and Host headers decide what is served."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What the daemon serves, over real HTTP on loopback."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from contextlib import closing, contextmanager

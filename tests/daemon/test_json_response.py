@@ -1,7 +1,5 @@
 """A large answer of the API is sent in chunks."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from urllib.request import urlopen

@@ -1,7 +1,5 @@
 """Threads that call an actor's step."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The page over real HTTP: what browsers get, and what curl does."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from datetime import timedelta

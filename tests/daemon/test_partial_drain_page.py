@@ -1,7 +1,5 @@
 """What the daemon serves about a node that may be drained in part."""
 
-from __future__ import annotations
-
 from tests.daemon.served import HTML, served
 from tests.support.scenes.partial_drains import deploys, on_n1
 

@@ -1,7 +1,5 @@
 """The daemon warns of the examples' image, because not everybody runs ``chaosd check``."""
 
-from __future__ import annotations
-
 from chaosd.config.model import Helper
 from chaosd.daemon.preflight import Preflight
 from tests.support.scenes.scene import Scene, configured, policy

@@ -1,7 +1,5 @@
 """The running daemon: every actor on its thread, started and stopped in order."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager

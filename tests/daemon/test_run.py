@@ -1,7 +1,5 @@
 """``chaosd run``: startup errors and startup logs."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import ExitStack
 from functools import partial

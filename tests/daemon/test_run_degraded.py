@@ -1,7 +1,5 @@
 """``chaosd run`` in a pod always starts, so that it can restore nodes."""
 
-from __future__ import annotations
-
 import socket
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``chaosd run`` with a probe, over real HTTP."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A running daemon follows changes of its file, and halts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

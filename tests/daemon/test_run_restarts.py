@@ -1,7 +1,5 @@
 """``chaosd run`` across restarts and crashes, and with two daemons at once."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """SIGTERM in each step of an attempt: every request is held in turn, while the signal comes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """``chaosd run`` when the API server is not up yet, or refuses it."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

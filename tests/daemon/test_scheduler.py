@@ -1,7 +1,5 @@
 """What runs when attempts are due faster than they finish."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Any

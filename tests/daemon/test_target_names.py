@@ -1,7 +1,5 @@
 """How names of workloads, pods and nodes are parsed."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.k8s.meta import WorkloadKey

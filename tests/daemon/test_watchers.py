@@ -1,7 +1,5 @@
 """Read-only actors run beside the others, and nothing waits for them."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

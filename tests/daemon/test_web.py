@@ -1,7 +1,5 @@
 """The page shows this process's own writes at once."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from chaosd.kill.lead import Lead

@@ -1,7 +1,5 @@
 """Which adapter is wired to which port."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A witness is read over real sockets, and nothing that it sends gets past the bounds."""
 
-from __future__ import annotations
-
 import gzip
 import socket
 import threading

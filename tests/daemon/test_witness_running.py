@@ -1,7 +1,5 @@
 """A running daemon, with its own threads and real sockets, reads a witness through a kill."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The page "Workloads" on a cluster: where owners come from, and what is kept between views."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

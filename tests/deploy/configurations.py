@@ -1,7 +1,5 @@
 """Configurations that need different permissions from the chart."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.deploy.tools import NAMESPACE, Json

@@ -3,8 +3,6 @@
 They need helm and hadolint, which `make test` does without, and a minute.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -5,8 +5,6 @@ out silently. Absolute paths that the steps write to are moved below the folder.
 https://docs.docker.com/reference/dockerfile/
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The permissions that rendered roles and bindings grant to chaosd."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """What the chart renders, applied to a real API server."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

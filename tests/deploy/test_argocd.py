@@ -1,7 +1,5 @@
 """The example Application, rendered with the arguments that Argo CD would give Helm."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 

@@ -1,7 +1,5 @@
 """The chart as Helm renders it: the configuration, wrong values, and what Helm says at the end."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The chart's pod: how it is confined, what it mounts, and what values add to it."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.config.model import Messages

@@ -1,7 +1,5 @@
 """What the chart installs beside the pod: what is always there, and what each switch adds."""
 
-from __future__ import annotations
-
 import json
 import re
 

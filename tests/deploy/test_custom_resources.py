@@ -1,7 +1,5 @@
 """`rbac.customResources` lets chaosd read the objects of custom kinds, and nothing else."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.api_client.resources import Resource

@@ -1,7 +1,5 @@
 """Which orders the chart's admission policy allows a helper pod to have."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -4,8 +4,6 @@ An image can't be built here. What is shown is that the steps work from what is 
 alone, and that what they make runs as somebody who isn't root, with nothing writable.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

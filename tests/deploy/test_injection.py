@@ -1,7 +1,5 @@
 """No mesh may inject a proxy into chaosd's helpers or Jobs."""
 
-from __future__ import annotations
-
 from chaosd.k8s.mesh import OPT_OUT_ANNOTATIONS, OPT_OUT_LABELS
 from tests.deploy.configurations import CONFIGURATIONS
 from tests.deploy.tools import Helm, Json

@@ -1,7 +1,5 @@
 """The example kustomization, built by kubectl."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

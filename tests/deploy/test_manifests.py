@@ -1,8 +1,6 @@
 """deploy/manifests is what the chart renders, and the role of those who halt; kubectl alone can
 apply it."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The chart grants what the table of permissions asks for: nothing less, nothing more."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 GitHub runs the workflows. Here linters read them, and their script runs without a Docker engine.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The restore drill's CronJob: what it may do, and that a real API server admits it."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from typing import Any

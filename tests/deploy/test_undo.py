@@ -1,7 +1,5 @@
 """The pre-delete hook, and the image of helper pods."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

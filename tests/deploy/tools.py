@@ -1,7 +1,5 @@
 """The tools that tests of the chart and the image call, and the chart as Helm renders it."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

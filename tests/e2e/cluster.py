@@ -1,7 +1,5 @@
 """The cluster under test, by kubectl and Helm."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The cluster, and namespaces of its own for each test. See docs/maintainers/testing.md."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

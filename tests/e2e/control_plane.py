@@ -4,8 +4,6 @@ They share its etcd and its keys. The API servers stay out of the Service ``kube
 schedulers have a name that no pod asks for.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import socket

@@ -3,8 +3,6 @@
 A control is something that the test's client measures, and that no answer of chaosd can change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Logs that are read while their pods write them, start or go away."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 

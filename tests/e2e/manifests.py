@@ -1,7 +1,5 @@
 """Workloads that run the servers of tests/e2e/workloads."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Literal
 

@@ -1,7 +1,5 @@
 """What happens to an installation from outside: commands from a laptop, and signals on a node."""
 
-from __future__ import annotations
-
 import signal
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """One installation of chaosd, operated as README.md says."""
 
-from __future__ import annotations
-
 import json
 import secrets
 import subprocess

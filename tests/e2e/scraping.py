@@ -1,7 +1,5 @@
 """A real Prometheus that scrapes the pods of a release, as the chart's PodMonitor has it do."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager

@@ -1,7 +1,5 @@
 """Static pods on the nodes of the cluster under test."""
 
-from __future__ import annotations
-
 import json
 
 from tests.e2e.cluster import Cluster

@@ -1,7 +1,5 @@
 """A tenant whose objects are valid for Kubernetes, and as odd and as large as it allows."""
 
-from __future__ import annotations
-
 import json
 import time
 import uuid

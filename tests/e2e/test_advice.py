@@ -1,7 +1,5 @@
 """Advice on real kubelets: it unblocks a drain, and costs no more than it says."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

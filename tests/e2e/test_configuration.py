@@ -1,7 +1,5 @@
 """A change of the configuration, while a real kubelet delivers it."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

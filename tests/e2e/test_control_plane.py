@@ -1,7 +1,5 @@
 """Real API servers and schedulers as static pods."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

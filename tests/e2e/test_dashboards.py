@@ -1,7 +1,5 @@
 """Both dashboards, on a Prometheus that scraped chaosd, show the kills that the cluster saw."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

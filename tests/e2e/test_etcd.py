@@ -1,7 +1,5 @@
 """Members of etcd that are static pods, as kubeadm runs them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Freezes, leaders, outages and cascades. The truth table covers what callers see."""
 
-from __future__ import annotations
-
 import json
 import sys
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Two services of one chart, from their first eviction to a confirmed fix and an earned crash."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.cluster import PATIENCE, Cluster

@@ -1,7 +1,5 @@
 """From the installation of README.md to scheduled kills that Prometheus counts."""
 
-from __future__ import annotations
-
 import httpx
 import yaml
 

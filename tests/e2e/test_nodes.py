@@ -1,7 +1,5 @@
 """Drains, and reboots that don't happen."""
 
-from __future__ import annotations
-
 import json
 import os
 

@@ -1,7 +1,5 @@
 """Halting, upgrading, and many commands at once."""
 
-from __future__ import annotations
-
 import select
 import subprocess
 from concurrent.futures import ThreadPoolExecutor

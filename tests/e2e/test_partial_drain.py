@@ -1,7 +1,5 @@
 """A partial drain beside pods that a full drain would take down, seen by independent clients."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.cluster import is_ready

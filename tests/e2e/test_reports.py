@@ -1,7 +1,5 @@
 """What chaosd reports when things go wrong around a kill, in ways that need a real kubelet."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The chart's CronJob restores a backup on a real kubelet, and the daemon reports its result."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """``chaosd try`` as a newcomer runs it: from a wheel, with the role ``edit`` in one namespace."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The commands of docs/tutorial.md, run in their order."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

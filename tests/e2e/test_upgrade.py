@@ -1,7 +1,5 @@
 """``helm upgrade`` from the last release, in the middle of its work, beside a hostile tenant."""
 
-from __future__ import annotations
-
 import json
 import os
 

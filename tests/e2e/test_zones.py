@@ -1,7 +1,5 @@
 """``risks --zone`` on real kubelets, before and after its advice is followed."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

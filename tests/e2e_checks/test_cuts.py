@@ -1,7 +1,5 @@
 """What a stall explains in a cut."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.cuts.calls import Met

@@ -1,7 +1,5 @@
 """Which scenes are played once more, and what is said of that."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Logs that were read only in part."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.logs import complete_lines, parse_events

@@ -1,7 +1,5 @@
 """What a stall explains in a store's scene."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.stores.outcomes import Outcome

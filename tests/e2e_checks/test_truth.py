@@ -1,7 +1,5 @@
 """What the truth table accepts, plays again and rejects."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.truth.callers import Met, judge

@@ -1,7 +1,5 @@
 """Reboots without a drain, as their sampler stores them."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.ledger.dead_node import DeadPods, HungCaller, HungCallers

@@ -1,7 +1,5 @@
 """A kill of each kind, with each outcome."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Kills that find a weakness or rule it out, and fleets made of them."""
 
-from __future__ import annotations
-
 from chaosd.evidence.fleet.judgement import Profile, Running, judge_workloads
 from chaosd.ledger.shown import Shown
 from chaosd.measure.service.serving import Serving

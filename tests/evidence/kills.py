@@ -1,7 +1,5 @@
 """Kill records of two workloads, with and without a Service check."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What ``spareFailed`` makes of some kills."""
 
-from __future__ import annotations
-
 from chaosd.evidence.selection.known_failures import find_open_failures
 from chaosd.evidence.selection.past_kills import summarize_for_sparing, summarize_kills
 

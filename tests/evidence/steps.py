@@ -1,7 +1,5 @@
 """Which steps the tests of ``explain`` leave to those of results."""
 
-from __future__ import annotations
-
 from chaosd.evidence.steps import Step
 
 ONLY_AFTER_A_KILL = {

@@ -1,7 +1,5 @@
 """Freezes of gRPC servers, and what their caller did."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.config.model import Action

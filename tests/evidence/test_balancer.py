@@ -1,7 +1,5 @@
 """Without the front door's check, no result may pass for an all-clear behind a load balancer."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

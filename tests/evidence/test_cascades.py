@@ -1,7 +1,5 @@
 """When a bystander's failures are a weakness, and when they are coincidences."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.evidence.cascades import count_placebo, describe_bystanders, find_falls

@@ -1,7 +1,5 @@
 """What a measurement can't see, and the step that would check it."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """What a reboot or termination without a drain proves, and how the report counts it."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The references of results list the values that chaosd really gives for a kill."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What a caller that hangs does to the result of a node's death."""
 
-from __future__ import annotations
-
 from chaosd.evidence.assessment import assess_intent
 from tests.evidence.dead_nodes import DEATHS, WEB
 

@@ -1,7 +1,5 @@
 """What somebody else's change makes of a kill's result, in every view and every output."""
 
-from __future__ import annotations
-
 import html
 
 import pytest

@@ -1,7 +1,5 @@
 """A pod can pass an eviction, and still fail the callers that keep their connections."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.config.model import Action

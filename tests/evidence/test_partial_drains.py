@@ -1,7 +1,5 @@
 """A partial drain moves one pod of a workload, so its pass says nothing about a full drain."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The command that the page gives for a suggested patch."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.evidence.fixes.patch_command import command_for_change

@@ -1,7 +1,5 @@
 """A pass that only checked a proxy counts nowhere, whichever kill shows that."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -4,8 +4,6 @@ Each case has the record that prints the step, and what is stored once the step 
 ``tests/daemon/test_explain_steps.py`` takes the steps that chaosd can name before a kill.
 """
 
-from __future__ import annotations
-
 from string import Formatter
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """What Events and metrics may say of the workloads that a kill didn't hit."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The report counts and clears each weakness as its row says."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.config.model import Action

@@ -1,7 +1,5 @@
 """Only a test of what users get passes a kill. Any test can fail one, and confirm its fix."""
 
-from __future__ import annotations
-
 import shlex
 from datetime import timedelta
 

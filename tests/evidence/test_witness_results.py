@@ -1,7 +1,5 @@
 """What a witness proves, beside the Service check and the verdict."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """A worker's results, and what becomes of an unclean exit."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from msgspec.structs import replace

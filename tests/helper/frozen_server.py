@@ -1,7 +1,5 @@
 """A real server in the victim's network, and the helper's tally of its sockets in virtual time."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

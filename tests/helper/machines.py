@@ -1,7 +1,5 @@
 """A machine as the helper sees it: a /proc in a folder, a clock, and what was done to it."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from contextlib import redirect_stderr

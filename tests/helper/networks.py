@@ -1,7 +1,5 @@
 """A node with two pods, in namespaces of its own, so that no helper runs in those of the host."""
 
-from __future__ import annotations
-
 import importlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Real child processes that a fake /proc places in a container."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The helper's cut, with the real nft and real packets."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Freeze and thaw against real processes of the tests' own. Only their cgroups are pretended."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

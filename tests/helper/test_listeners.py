@@ -1,7 +1,5 @@
 """The helper kills the etcd that serves a port of the host, and no other process."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which process of the host is a container's main one."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The helper's arguments, and every reason why it does nothing."""
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Callable

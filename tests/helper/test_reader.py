@@ -1,7 +1,5 @@
 """Whatever becomes of reading the pod's sockets, the real helper thaws and reports."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

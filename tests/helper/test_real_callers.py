@@ -1,7 +1,5 @@
 """Real callers of a stopped server, from the kernel's table to the daemon's judgement."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 

@@ -4,8 +4,6 @@ What has no place here: a container's own cgroup, which is said in a folder inst
 the restart of a machine.
 """
 
-from __future__ import annotations
-
 import secrets
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """The summary of a freeze. The sizes are those that grpc-go and grpcio sent to a stopped server."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A long series of kills, for tests and benchmarks."""
 
-from __future__ import annotations
-
 import hashlib
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """Was it chaosd? Yes with what it did, or a clear no."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

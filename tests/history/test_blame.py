@@ -1,7 +1,5 @@
 """What a kill is blamed for, and what is known of it months later."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """As many kills as limits allow fit the history, and are judged as they were."""
 
-from __future__ import annotations
-
 import random
 from datetime import timedelta
 

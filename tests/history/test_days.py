@@ -1,7 +1,5 @@
 """Daily kill counts for a year: each kill counts once, and a gap is not a quiet day."""
 
-from __future__ import annotations
-
 from datetime import UTC, date, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """A gap in the history always ends."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from chaosd.api_client.documents import history_documents

@@ -1,7 +1,5 @@
 """A clear "no" needs unbroken records of its time, whatever was lost and whoever saw it happen."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Old records get their codes as they are read, and no record of today is judged by its words."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """History that a release wrote opens, and claims no more than its records show."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

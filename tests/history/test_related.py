@@ -1,7 +1,5 @@
 """A question about one workload reads few kills, and gets the answer that all of them give."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

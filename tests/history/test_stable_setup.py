@@ -1,7 +1,5 @@
 """The stable hash of a setup, beside the released one."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """The history in its ConfigMaps: each kill once, bounded in size, never blocking kills."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta

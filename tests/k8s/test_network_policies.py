@@ -1,7 +1,5 @@
 """Random NetworkPolicies, against an oracle that shares no code with chaosd."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import product
 from random import Random

@@ -1,7 +1,5 @@
 """Decoding API objects, and their derived properties."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

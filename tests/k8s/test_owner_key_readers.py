@@ -1,7 +1,5 @@
 """No key of owners is read outside the table."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

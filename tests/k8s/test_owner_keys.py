@@ -1,7 +1,5 @@
 """The reader of what owners write is lenient, except where that would permit a kill."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

@@ -1,7 +1,5 @@
 """What the scheduler counts for a pod that is resized in place."""
 
-from __future__ import annotations
-
 import msgspec
 
 from chaosd.k8s.placed_pods import PlacedPod

@@ -1,7 +1,5 @@
 """The times that chaosd calculates for a probe, against a simulation of the kubelet."""
 
-from __future__ import annotations
-
 from itertools import product
 
 from chaosd.k8s.probe_timing import ProbeTiming

@@ -1,7 +1,5 @@
 """Every row of the tables of programs and meshes reaches the code that should read it."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import msgspec

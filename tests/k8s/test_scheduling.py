@@ -1,7 +1,5 @@
 """Drains, the risk scan and the zone forecast agree on where a pod may run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

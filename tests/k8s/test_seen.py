@@ -1,7 +1,5 @@
 """The compact set that detects repeats in a list."""
 
-from __future__ import annotations
-
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.seen import Seen
 

@@ -1,7 +1,5 @@
 """Label selectors: what parses and to what, what matches, what is refused and where."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """What tells a worker from a server."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.k8s.programs import JOB_RUNNERS

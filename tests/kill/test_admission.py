@@ -1,7 +1,5 @@
 """Admission: every reason that blocks an action, alone and all at once."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 import msgspec

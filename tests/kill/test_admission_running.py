@@ -1,7 +1,5 @@
 """Admission: every reason stops an attempt, and then nothing at all is written."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """``after``: a workload meets a harsher failure only once it has survived a gentler one."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

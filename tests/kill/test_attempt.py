@@ -1,7 +1,5 @@
 """A change during an attempt stops it, right up to the reservation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """Any failed read stops an attempt, and it reads no more than it needs."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from typing import Any

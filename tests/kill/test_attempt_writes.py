@@ -1,7 +1,5 @@
 """When any write of an attempt fails, no kill repeats and the ledger stays accurate."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

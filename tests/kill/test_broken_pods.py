@@ -1,7 +1,5 @@
 """A pod that stayed broken doesn't serve, until it is replaced, restarted or forgiven."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

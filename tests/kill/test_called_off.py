@@ -1,7 +1,5 @@
 """What would have prevented a kill also stops a helper that has yet to start, and ends a freeze."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """chaosd uses the API server's clock, so the clocks of machines don't matter."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """What Events, log lines and messages say of a freeze, and of the loss of several pods."""
 
-from __future__ import annotations
-
 from collections import Counter
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """Nothing is killed while the mounted file lags behind its ConfigMap, and nothing else waits."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The gap and cooldown of a workload, and how an open intent holds it."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import msgspec

@@ -1,7 +1,5 @@
 """``draw: evidence`` doesn't repeat a crash or freeze that can't get a verdict."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Dry runs decide everything, change nothing, and have their own limits."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

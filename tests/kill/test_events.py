@@ -1,7 +1,5 @@
 """Events of kills and recoveries, and how they are counted."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

@@ -1,7 +1,5 @@
 """The Events that ``kubectl describe`` finds: it asks for the kind, the name and the UID."""
 
-from __future__ import annotations
-
 import dataclasses
 from typing import Any
 

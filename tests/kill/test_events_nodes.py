@@ -1,7 +1,5 @@
 """The Events of actions on nodes: on the node, and on each pod that it lost."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """How many kills a week to expect."""
 
-from __future__ import annotations
-
 import dataclasses
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Previews: equal to a plain loop and to what the ledger's rules make of the same slots."""
 
-from __future__ import annotations
-
 import sys
 import tracemalloc
 from collections.abc import Iterator, Mapping, Sequence

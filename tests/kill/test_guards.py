@@ -1,7 +1,5 @@
 """At each stage, each guard's veto stops the kill, whatever the other guard allows or locks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """A halt is acknowledged only when it is certain."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from chaosd.api_client.documents import LedgerDocument

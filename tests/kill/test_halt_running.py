@@ -1,7 +1,5 @@
 """Halting a running chaosd: acknowledged once nothing can start any more, visible, and lasting."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Any

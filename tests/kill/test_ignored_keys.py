@@ -1,7 +1,5 @@
 """A result names what owners wrote in vain."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

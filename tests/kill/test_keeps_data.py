@@ -1,7 +1,5 @@
 """Each kill records which of its workloads keep data."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

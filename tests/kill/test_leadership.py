@@ -1,7 +1,5 @@
 """Leading: the lease proposes, the ledger decides, and no ledger is ever replaced silently."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 

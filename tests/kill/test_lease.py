@@ -1,7 +1,5 @@
 """Taking, renewing and releasing the lease. At most one process believes it holds it."""
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import random

@@ -1,7 +1,5 @@
 """Hourly, daily and concurrency limits: what counts against which."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 import msgspec

@@ -1,7 +1,5 @@
 """Only the scheduler's own word makes a missed deadline a matter of capacity."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

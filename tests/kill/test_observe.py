@@ -1,7 +1,5 @@
 """Observing a kill: when it is recovered, unrecovered or closed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """Kills pause after an outage, and none is forgotten after etcd is restored."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

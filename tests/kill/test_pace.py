@@ -1,7 +1,5 @@
 """A schedule that runs exactly at its limit loses no slot to milliseconds."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Placebo runs: everything but the kill, and how often chaosd would wrongly blame itself."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from dataclasses import replace

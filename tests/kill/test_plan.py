@@ -1,7 +1,5 @@
 """The leader plans every slot once, for the current workloads."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import datetime, timedelta
 from itertools import pairwise

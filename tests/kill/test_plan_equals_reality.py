@@ -1,7 +1,5 @@
 """A forecast is what a daemon then does, when each kill succeeds and recovers at once."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta

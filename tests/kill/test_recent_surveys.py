@@ -1,7 +1,5 @@
 """Attempts within a minute draw from one survey of a large cluster, and still miss no veto."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.config.model import TargetKind

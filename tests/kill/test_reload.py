@@ -1,7 +1,5 @@
 """An invalid file stops new kills and nothing else. A valid one resumes them."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

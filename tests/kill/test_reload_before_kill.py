@@ -1,7 +1,5 @@
 """A file change between a step's reservation and its request cancels that step."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable
 from datetime import datetime, timedelta

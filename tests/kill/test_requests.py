@@ -1,7 +1,5 @@
 """Manual attempts run once, on the leader, with all guards, and get an answer."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """A node returns to service even if the ledger can't be used."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """A primary that takes long to stop: the warning before its eviction, and the advice after it."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """A policy can spare a workload from a kind of failure that it didn't survive."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

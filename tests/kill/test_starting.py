@@ -1,7 +1,5 @@
 """A daemon that leads before its permission check is done waits for the result."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.daemon.preflight import Preflight

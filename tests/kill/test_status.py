@@ -1,7 +1,5 @@
 """The observer publishes the status and prunes the ledger."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from chaosd.config.model import Limits

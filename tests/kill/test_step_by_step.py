@@ -1,7 +1,5 @@
 """A team follows config/step-by-step.yaml: each step adds its failure, and no other."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Helper pods that a lost ledger knew are stopped, and pods that imitate them are left alone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any

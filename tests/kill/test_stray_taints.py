@@ -1,7 +1,5 @@
 """Taints that the ledger doesn't know: the leader removes its own, and shows the others."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from datetime import timedelta

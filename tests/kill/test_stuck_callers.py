@@ -3,8 +3,6 @@
 The sandbox's helper reports the sockets. Only the result of the Service check is scripted.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

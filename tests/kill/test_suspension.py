@@ -1,7 +1,5 @@
 """A daemon whose machine was suspended gets back to the attempts that are due."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from chaosd.kill.admission import MAX_LATE

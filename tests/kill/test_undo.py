@@ -1,7 +1,5 @@
 """Manual undo: with a leader, without one, and while the taint is still in flight."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from datetime import timedelta
 from functools import partial

@@ -1,7 +1,5 @@
 """The upcoming slots in the status always match the schedules."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """A verdict is timed by the pods' own conditions, and its cause stays with it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from functools import partial

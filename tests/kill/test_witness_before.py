@@ -1,7 +1,5 @@
 """No pod of a workload is taken unless its witness answers, makes progress and is safe."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from functools import partial
 

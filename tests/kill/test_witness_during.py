@@ -1,7 +1,5 @@
 """What a witness shows of a kill is stored, ends what does harm, and spares the workload."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -1,7 +1,5 @@
 """A loss counts whenever it is found: against a kill within its deadline, and else against none."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from functools import partial
 

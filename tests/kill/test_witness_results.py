@@ -1,7 +1,5 @@
 """A running daemon publishes and stores what a witness showed."""
 
-from __future__ import annotations
-
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.outcome import Outcome
 from tests.support.scenes.scene import only

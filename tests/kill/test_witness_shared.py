@@ -1,7 +1,5 @@
 """Workloads that share a witness share its losses, and wait for each other's read-back."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from functools import partial
 

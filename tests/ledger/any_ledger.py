@@ -1,7 +1,5 @@
 """Hypothesis strategies for ledgers, and their text with replaced sections."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Kills and evidence that compress as badly as real ones can."""
 
-from __future__ import annotations
-
 import random
 from datetime import timedelta
 from uuid import UUID

@@ -1,7 +1,5 @@
 """Ledgers, intents, policies and configurations for tests: all fine, until a test changes them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """No text of somebody's object can fill the ledger, and no name is ever clipped."""
 
-from __future__ import annotations
-
 import random
 import typing
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Of a cancellation and a reservation, the one that is written first wins."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.ledger.ledger import Request

@@ -1,7 +1,5 @@
 """A forged ledger causes nothing that the configuration does not allow."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from datetime import timedelta

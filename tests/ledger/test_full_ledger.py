@@ -1,7 +1,5 @@
 """Neither a tenant's long texts nor old entries fill the ledger, or stop kills and halts."""
 
-from __future__ import annotations
-
 import random
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """Halts that end by themselves, of everything and of one policy."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import msgspec

@@ -1,7 +1,5 @@
 """Years of kills fit the ledger, and no cooldown or gap that still holds is forgotten."""
 
-from __future__ import annotations
-
 import random
 from datetime import datetime, timedelta
 

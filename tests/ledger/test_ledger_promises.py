@@ -1,7 +1,5 @@
 """The ledger's invariants hold for any commands, in any order, from any process."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import msgspec

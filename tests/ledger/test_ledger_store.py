@@ -1,7 +1,5 @@
 """The ledger store always returns the current ledger."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.ledger.ledger import LastKill, workload_hash

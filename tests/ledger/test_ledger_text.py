@@ -1,7 +1,5 @@
 """The ledger's text: what is written is read, and everything else is refused with its reason."""
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import suppress

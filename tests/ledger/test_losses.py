@@ -1,7 +1,5 @@
 """The ledger remembers which workloads lost data, within bounds."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Ledgers that releases really wrote open without loss."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from datetime import UTC, date, datetime, timedelta

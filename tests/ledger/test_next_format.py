@@ -1,7 +1,5 @@
 """A large ledger of 0.4.0 opens whole, today and through a trial migration to the next format."""
 
-from __future__ import annotations
-
 import base64
 import json
 import zlib

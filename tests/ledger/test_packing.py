@@ -1,7 +1,5 @@
 """As many kills as limits allow fit the ledger, with all that they showed."""
 
-from __future__ import annotations
-
 import base64
 import random
 import re

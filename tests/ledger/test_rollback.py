@@ -1,7 +1,5 @@
 """The real code of 0.4.0 on the ledger that we write, as in its commands or after a rollback."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """What is kept of a damaged ledger."""
 
-from __future__ import annotations
-
 import base64
 import json
 import zlib

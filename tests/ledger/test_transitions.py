@@ -1,7 +1,5 @@
 """The ledger's commands one by one: leading, reserving, steps and their results."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

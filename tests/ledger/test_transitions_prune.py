@@ -1,7 +1,5 @@
 """What the ledger prunes, and what it must keep."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 import msgspec

@@ -1,7 +1,5 @@
 """The ledger's rules for a drain's pending undo and the workloads that it holds."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

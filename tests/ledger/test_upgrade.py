@@ -1,7 +1,5 @@
 """Upgrades from what releases really stored."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

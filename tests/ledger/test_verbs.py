@@ -1,7 +1,5 @@
 """The verbs that describe actions."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.config.model import Action

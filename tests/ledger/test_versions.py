@@ -1,7 +1,5 @@
 """Two versions of chaosd on one ledger, as during a rolling upgrade and after a rollback."""
 
-from __future__ import annotations
-
 import json
 
 import msgspec

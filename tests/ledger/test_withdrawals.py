@@ -1,7 +1,5 @@
 """Which kills a withdrawal covers."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Records every change of a ledger, and reports which promise was broken."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from datetime import datetime, timedelta

@@ -6,8 +6,6 @@ A comment ``# ! PATH | TEXT`` expects a problem on its own line whose message ho
 ``# ? PATH | TEXT`` expects one that has no line.
 """
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Lists without brackets mean the same as with them."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Deny rules as people write them: with hours, with holidays, and pasted from web pages."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime
 

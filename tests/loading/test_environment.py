@@ -1,7 +1,5 @@
 """Overrides by environment variables."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Loading etcd clusters and their policies."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime, timedelta
 from typing import Any

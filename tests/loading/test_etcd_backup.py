@@ -1,7 +1,5 @@
 """The keys ``backup`` and ``snapshotCheck`` of an etcd cluster."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Loading a complete valid file, and files that are not a configuration."""
 
-from __future__ import annotations
-
 from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 

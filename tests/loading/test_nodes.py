@@ -1,7 +1,5 @@
 """Loading node policies, and policies that need helper pods."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

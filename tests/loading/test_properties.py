@@ -1,7 +1,5 @@
 """Any file gives a configuration or a list of problems, never an exception."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any

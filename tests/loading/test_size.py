@@ -1,7 +1,5 @@
 """A configuration past a limit is refused at the place where it passes it."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.loading.document import read

@@ -1,7 +1,5 @@
 """What people type is read as they mean it, and a hint never leads to another meaning."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Values that need no quotes, or that have more than one form."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import jsonschema

@@ -1,7 +1,5 @@
 """The configuration file while it changes."""
 
-from __future__ import annotations
-
 import os
 from datetime import UTC, datetime
 from pathlib import Path

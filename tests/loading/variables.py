@@ -1,7 +1,5 @@
 """The names of the environment variables, by the rule in docs/configuration.md."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

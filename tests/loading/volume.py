@@ -1,7 +1,5 @@
 """A fake ConfigMap volume."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 

@@ -1,7 +1,5 @@
 """Daemons of a scene that also measure failovers and bystanders."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

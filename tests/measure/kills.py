@@ -1,7 +1,5 @@
 """Runs complete kills in the sandbox, whose pods are real servers behind a cluster IP."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The containers of common pods with a proxy."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """Builds pods for tests of measurements."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -3,8 +3,6 @@
 They answer as nginx, Envoy 1.38 and 1.40, and Linkerd 2.20 were seen to.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from contextlib import suppress

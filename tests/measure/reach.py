@@ -1,7 +1,5 @@
 """What can stand between chaosd and the workload web: a NetworkPolicy, or a canary."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Servers that stop well or badly, and a way to run a check of requests in flight against them."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress

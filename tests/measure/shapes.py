@@ -1,7 +1,5 @@
 """Random pods, and all the advice that chaosd can give for one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 

@@ -1,7 +1,5 @@
 """A suggested fix makes no workload worse, and hides no weakness that remains."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

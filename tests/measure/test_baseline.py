@@ -1,7 +1,5 @@
 """The timeout of the owner's path follows the baseline's slowest answers. Real sockets."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from itertools import count
 from threading import Event

@@ -1,7 +1,5 @@
 """The Service check measures the application, and never passes it for its proxy's answers."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import msgspec

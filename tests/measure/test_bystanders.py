@@ -1,7 +1,5 @@
 """Which other workloads a kill hurt, and how often flapping is mistaken for that."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """A daemon freezes a gRPC server in the sandbox, and names its callers."""
 
-from __future__ import annotations
-
 import msgspec
 
 from chaosd.k8s.pods import Pod

@@ -1,7 +1,5 @@
 """From the helper's summary of a frozen pod's sockets to the result of the freeze."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime
 

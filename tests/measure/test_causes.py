@@ -1,7 +1,5 @@
 """A check stores its cause beside its reason, so that no sentence decides anything."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from msgspec.structs import replace

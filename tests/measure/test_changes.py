@@ -1,7 +1,5 @@
 """Which changes by other people are noted during a kill, and when a failure passed its limit."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

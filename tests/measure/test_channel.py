@@ -1,7 +1,5 @@
 """The health call and GOAWAY, against grpcio and against servers that are broken."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import sys

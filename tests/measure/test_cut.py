@@ -1,7 +1,5 @@
 """What the samples of a cut from 10 s to 50 s amount to. The pod must be well at 110 s."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Whether traffic may go on when a Service or a consent changes. Nothing is sent here."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Any

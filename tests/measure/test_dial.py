@@ -1,7 +1,5 @@
 """Single connections and requests, and their rate, against servers on loopback."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import struct

@@ -1,7 +1,5 @@
 """Which pods the Service check of a drain compares with: those that the drain leaves alone."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.measure.service.samples import ServiceSamples

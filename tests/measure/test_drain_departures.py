@@ -1,7 +1,5 @@
 """The Service check of a full drain also covers the pods that somebody else evicts."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.measure.service.samples import ServiceSamples

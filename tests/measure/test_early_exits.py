@@ -1,7 +1,5 @@
 """Pods that end at once: after a hook that didn't wait, or in the middle of their work."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 import yaml

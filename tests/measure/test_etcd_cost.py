@@ -1,7 +1,5 @@
 """Samples add up to what a kill cost."""
 
-from __future__ import annotations
-
 from chaosd.ledger.ledger import EtcdCost
 from chaosd.measure.aftermath.etcd_cost import Leaders, Reads, sum_up
 

@@ -1,7 +1,5 @@
 """The cost of an etcd kill is measured, from threads beside the simulation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from threading import Thread

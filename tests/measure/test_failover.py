@@ -1,7 +1,5 @@
 """Killing a leader, and the time until its workload has one again, against the sandbox's truth."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Any
 

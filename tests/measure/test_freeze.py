@@ -1,7 +1,5 @@
 """The verdict on a freeze, from samples. The pod freezes at 0, one of three."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

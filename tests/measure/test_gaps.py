@@ -1,7 +1,5 @@
 """A gap in the samples of an eviction is no all-clear, and confirms no fix."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

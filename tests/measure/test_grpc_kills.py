@@ -1,7 +1,5 @@
 """Complete kills in the sandbox, of pods that speak gRPC."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 from pathlib import Path

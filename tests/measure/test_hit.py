@@ -1,7 +1,5 @@
 """A pass counts for an application only if the kill hit it, and a guess accuses nobody."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

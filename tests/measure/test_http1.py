@@ -1,7 +1,5 @@
 """How all checks read HTTP responses, against servers on loopback."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress

@@ -1,7 +1,5 @@
 """From the requests on a kept connection to the result of an eviction or a crash."""
 
-from __future__ import annotations
-
 import math
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """Whole evictions of a server without a proxy, which keeps its connections open. Real sockets."""
 
-from __future__ import annotations
-
 from threading import Event
 
 import pytest

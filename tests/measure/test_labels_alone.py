@@ -1,7 +1,5 @@
 """Complete kills of a workload that has only the opt-in label."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

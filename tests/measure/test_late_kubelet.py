@@ -1,7 +1,5 @@
 """A crash at 0, which Kubernetes may report late."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.k8s.pods import ContainerStatus

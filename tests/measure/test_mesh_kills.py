@@ -1,7 +1,5 @@
 """Complete kills in the sandbox, of pods behind a stand-in for a mesh's native sidecar."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

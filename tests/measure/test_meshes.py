@@ -1,7 +1,5 @@
 """Pods as the injectors of meshes write them, and a small proxy in front of a server."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from typing import Any

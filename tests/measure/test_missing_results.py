@@ -1,7 +1,5 @@
 """No kill begins without its check, and a missing result has its true reason."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import timedelta
 from threading import Event

@@ -1,7 +1,5 @@
 """The moments of a kill are those of its samples."""
 
-from __future__ import annotations
-
 from chaosd.ledger.shown import Burst, Moments, Served, ServiceCheck
 from chaosd.measure.moments import MAX_BURSTS, service_moments, with_listing, with_pods
 from chaosd.measure.service.check import KillTimes, Observed

@@ -1,7 +1,5 @@
 """Leaders of Postgres operators and of cert-manager, with those projects' labels and shapes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Any

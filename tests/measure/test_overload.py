@@ -1,7 +1,5 @@
 """Timeouts count against a workload only if its remaining pods caused them, not the network."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

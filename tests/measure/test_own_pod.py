@@ -1,7 +1,5 @@
 """A proxy beside chaosd accepts every connection, whatever has become of the workload."""
 
-from __future__ import annotations
-
 import re
 import socket
 from datetime import timedelta

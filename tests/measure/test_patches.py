@@ -1,7 +1,5 @@
 """What patches cost, and how they are printed. tests/real/test_patches.py applies them."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 

@@ -1,7 +1,5 @@
 """What the exit of an evicted pod shows."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

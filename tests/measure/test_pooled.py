@@ -1,7 +1,5 @@
 """The pooled caller on real sockets, and whole evictions of pods behind a proxy."""
 
-from __future__ import annotations
-
 import math
 from contextlib import closing, contextmanager
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """With ``draw: evidence``, no kill is spent on a workload whose check fails beforehand."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from threading import Event
 

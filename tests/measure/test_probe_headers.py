@@ -1,7 +1,5 @@
 """Which of a probe's headers chaosd sends, and puts into a suggested probe."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.measure.service.containers import CheckedPort, Container, Header, ProbeHeaders

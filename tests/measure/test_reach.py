@@ -1,7 +1,5 @@
 """Whole kills behind a NetworkPolicy, and beside a canary."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

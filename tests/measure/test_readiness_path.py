@@ -1,7 +1,5 @@
 """A pod that fails its readiness path while it stops, as the Service check sees it."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from msgspec.structs import replace

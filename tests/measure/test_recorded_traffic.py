@@ -4,8 +4,6 @@ Each line of the file has their growth from scrape to scrape, 30 s apart. The fi
 ``first`` seconds after the kill. docs/maintainers/measurements.md has the method.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections import Counter

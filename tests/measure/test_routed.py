@@ -1,7 +1,5 @@
 """The port that users call is the one that an Ingress or an HTTPRoute names."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.api_client.resources import PODS

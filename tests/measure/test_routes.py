@@ -1,7 +1,5 @@
 """Where chaosd connects to, what it sends there, and when it sends nothing."""
 
-from __future__ import annotations
-
 import tracemalloc
 from collections.abc import Iterator
 from itertools import permutations

@@ -1,7 +1,5 @@
 """Sampling a kill in the sandbox, whose pods are real servers or unreachable."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from pathlib import Path

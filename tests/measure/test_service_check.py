@@ -1,7 +1,5 @@
 """Complete kills in the sandbox, whose pods are real servers behind a cluster IP."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from pathlib import Path

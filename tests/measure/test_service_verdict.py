@@ -1,7 +1,5 @@
 """The verdict of the Service check, from samples. The kill is sent at 0."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which Service and which port are checked, on the objects that common charts write."""
 
-from __future__ import annotations
-
 from itertools import permutations
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The application, its proxy and its request, for the pods that public fleets run."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

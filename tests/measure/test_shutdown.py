@@ -1,7 +1,5 @@
 """What samples of a kill show: when it is a weakness, and what they can't tell."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """A server that sleeps before it stops still needs its sidecars."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 import yaml

@@ -1,7 +1,5 @@
 """Slow requests to a real server that stops well or badly."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Complete kills of workloads that hurt their users while a stand-in for them looks healthy."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from threading import Event, Timer
 

@@ -1,7 +1,5 @@
 """The shutdown probe's verdicts and fixes behind a proxy, from made-up samples."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

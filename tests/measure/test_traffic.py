@@ -1,7 +1,5 @@
 """The errors that users saw after a kill, from gateway and mesh metrics in Prometheus."""
 
-from __future__ import annotations
-
 import random
 import re
 import time

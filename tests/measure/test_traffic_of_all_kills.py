@@ -1,7 +1,5 @@
 """Real traffic after kills that must cost errors, and of the workloads around the victim."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from datetime import timedelta

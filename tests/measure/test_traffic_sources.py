@@ -1,7 +1,5 @@
 """Ways in which gateways and meshes hide failed requests, asked of a real Prometheus."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace

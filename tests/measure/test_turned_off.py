@@ -1,7 +1,5 @@
 """A cut whose check is turned off gets no requests, and its record says so."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from chaosd.evidence.assessment import assess_intent

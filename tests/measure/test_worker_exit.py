@@ -1,7 +1,5 @@
 """Which exit of an evicted worker is a weakness."""
 
-from __future__ import annotations
-
 import msgspec
 
 from chaosd.k8s.pods import ContainerStatus

@@ -1,7 +1,5 @@
 """Runs these tests in a network of their own. The arguments are pytest's."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Compares a drain's result with the pods that the watcher saw leave the node."""
 
-from __future__ import annotations
-
 from chaosd.k8s.nodes import DRAIN_TAINT, STATUS_DRAIN_TAINT
 from chaosd.ledger.ledger import Intent
 from tests.neighbours.cluster import CHAOSD, Cluster

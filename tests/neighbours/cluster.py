@@ -1,7 +1,5 @@
 """A real control plane for one scene, with a watcher and the audit log as its truth."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """Each scene has a cluster of its own: both neighbours act on all nodes that they see."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The real descheduler, with the default policy of its chart."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import yaml

@@ -1,7 +1,5 @@
 """chaosd in a scene: its configuration, its daemon, and the commands that a user would give."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The real Karpenter with its kwok provider, and one NodePool with the default disruption rules."""
 
-from __future__ import annotations
-
 import yaml
 
 from tests.contract.manifests import OPT_IN, Json

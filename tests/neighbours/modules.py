@@ -1,7 +1,5 @@
 """Finds the programs of tools/neighbours/go.mod, and their files in Go's module cache."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

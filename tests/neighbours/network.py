@@ -1,7 +1,5 @@
 """A network namespace with only loopback, because Karpenter listens on all addresses."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

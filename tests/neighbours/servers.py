@@ -1,7 +1,5 @@
 """Stands in for kube-proxy and the pods' programs, so that chaosd has something to measure."""
 
-from __future__ import annotations
-
 import selectors
 import socket
 import threading

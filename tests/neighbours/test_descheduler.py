@@ -1,7 +1,5 @@
 """Drains beside the descheduler, which evicts pods that don't tolerate a NoSchedule taint."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest

@@ -1,7 +1,5 @@
 """Kills beside Karpenter, which removes a node as soon as its pods fit elsewhere."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.neighbours.accounts import assert_every_pod_is_accounted_for

@@ -3,8 +3,6 @@
 Changes are ordered by their revision: the resourceVersion, which one etcd counts for all kinds.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import math

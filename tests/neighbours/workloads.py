@@ -1,7 +1,5 @@
 """The manifests of the scenes' workloads."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal
 

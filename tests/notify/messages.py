@@ -1,7 +1,5 @@
 """Builds kills, and collects the notifications that they cause."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """Services on loopback that take messages: a webhook and a mail server."""
 
-from __future__ import annotations
-
 import json
 import socketserver
 import threading

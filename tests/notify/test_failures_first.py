@@ -1,7 +1,5 @@
 """A failure's message never waits behind a routine one."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """What chat services get: real Apprise plug-ins, pointed at a server on loopback."""
 
-from __future__ import annotations
-
 import html
 import json
 import re

@@ -1,7 +1,5 @@
 """A running daemon sends notifications."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from functools import partial
 from pathlib import Path

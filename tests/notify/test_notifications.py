@@ -1,7 +1,5 @@
 """Who is notified of what, and how often."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A message calls a pass a fix only if the report does."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from msgspec.structs import replace

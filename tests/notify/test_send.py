@@ -1,7 +1,5 @@
 """Messages to real servers on loopback."""
 
-from __future__ import annotations
-
 import email
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """An owner hears of lost data, and of a witness that can't be read."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from msgspec.structs import replace

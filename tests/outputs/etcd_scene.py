@@ -1,7 +1,5 @@
 """A declared etcd cluster and its health, for the reports."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Renders the home page and the page of one kill."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from chaosd.kill.admission import Conditions

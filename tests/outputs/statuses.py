@@ -1,7 +1,5 @@
 """Builds intents and ledgers, and the status that chaosd reports for them."""
 
-from __future__ import annotations
-
 import re
 from datetime import timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Intents of every kind with all that was measured, for the page of one kill."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

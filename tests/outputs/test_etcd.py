@@ -1,7 +1,5 @@
 """What metrics and the log show of etcd clusters."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

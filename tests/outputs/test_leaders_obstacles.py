@@ -1,7 +1,5 @@
 """What stops the leader shows in the status of a standby, and of a command."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.config.model import Select

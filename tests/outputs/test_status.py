@@ -1,7 +1,5 @@
 """The status: what can be killed, and what blocks kills."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Declared etcd clusters in what the daemon says at `/`."""
 
-from __future__ import annotations
-
 from tests.outputs.etcd_scene import saw, standing
 from tests.outputs.scene import Scene, configuration, policy
 from tests.outputs.statuses import ETCD, ONE_DOWN, section, text_of, told

@@ -1,7 +1,5 @@
 """Fields of the status that programs read, and the page doesn't show."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

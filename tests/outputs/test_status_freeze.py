@@ -1,7 +1,5 @@
 """The status names a pod that may be frozen, with the command that thaws it."""
 
-from __future__ import annotations
-
 from chaosd.outputs.pages.page import status_text
 from chaosd.outputs.status import current_status
 from tests.outputs.rendering import home

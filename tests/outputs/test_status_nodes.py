@@ -1,7 +1,5 @@
 """Held nodes in the status."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

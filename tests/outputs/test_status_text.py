@@ -1,7 +1,5 @@
 """The plain text at `/`, which `chaosd status` prints too: what somebody reads at 3 a.m."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from datetime import timedelta

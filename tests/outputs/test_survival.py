@@ -1,7 +1,5 @@
 """The page and the log call a kill survived only if the workload kept serving."""
 
-from __future__ import annotations
-
 import io
 import json
 import logging

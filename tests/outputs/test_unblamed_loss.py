@@ -1,7 +1,5 @@
 """A loss for which no kill is blamed is shown and logged, and pages nobody."""
 
-from __future__ import annotations
-
 import re
 
 from chaosd.ledger.witnessed import Counters

@@ -1,7 +1,5 @@
 """Kills of a workload that keeps data and has a witness."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.ledger.ledger import Intent

@@ -5,8 +5,6 @@ words, only defects that contain one of them are tried. Without, the quick tests
 four in five defects, and one for each promise.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """`make planted` takes minutes, so the quick tests check that each defect can still be planted."""
 
-from __future__ import annotations
-
 from tests.planted.__main__ import ROOT, read_defects
 
 

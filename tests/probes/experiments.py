@@ -1,7 +1,5 @@
 """Chaos Toolkit experiments, and their translation by ``chaosd probes``."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Prometheus samples, queries and responses for tests of probes."""
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 from pathlib import Path

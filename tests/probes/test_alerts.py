@@ -1,7 +1,5 @@
 """No alert or no rules? And the examples of docs/probes.md, asked of real servers as they are."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

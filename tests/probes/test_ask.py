@@ -1,7 +1,5 @@
 """Probes over HTTP, and servers that answer badly or not at all."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path

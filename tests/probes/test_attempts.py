@@ -1,7 +1,5 @@
 """Nothing is killed while a probe fails, and a failure after a kill is recorded."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

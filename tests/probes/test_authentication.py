@@ -1,7 +1,5 @@
 """Querying Prometheus over TLS, with a token and a custom CA."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path

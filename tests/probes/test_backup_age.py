@@ -1,7 +1,5 @@
 """The age of the newest backup, from files and from Prometheus."""
 
-from __future__ import annotations
-
 import os
 from contextlib import closing
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Which kills a failing probe is put on, and what follows when it ends a freeze or a cut."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

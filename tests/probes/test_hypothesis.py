@@ -1,7 +1,5 @@
 """Steady-state hypotheses of Chaos Toolkit as probes: `chaosd probes`."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

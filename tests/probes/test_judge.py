@@ -1,7 +1,5 @@
 """What probe results mean for kills."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Which matchers can fit an alert of which rules."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.probes.matchers import describe_labels, may_fit_a_rule, parse_matchers, rules_that_count

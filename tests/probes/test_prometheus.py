@@ -1,7 +1,5 @@
 """The ready-made probe for critical alerts, asked of a real Prometheus."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Extra headers: they are sent, and secret ones stay out of the configuration and of errors."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime

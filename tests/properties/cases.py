@@ -4,8 +4,6 @@ Each field is drawn by itself, so that combinations come up which nobody has tho
 seconds since the kill.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """What Kubernetes, Prometheus and the freeze's helper report of a case."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator

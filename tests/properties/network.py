@@ -1,7 +1,5 @@
 """Simulated sockets to the pods of a case, and a log of what each call really met."""
 
-from __future__ import annotations
-
 import errno
 import os
 from functools import cache

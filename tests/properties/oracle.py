@@ -3,8 +3,6 @@
 Harm counts only if it is clearly beyond its limit: close to one, either result is right.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 

@@ -3,8 +3,6 @@
 The real samplers and clients run. The API server, the sockets and the clock are simulated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache, lru_cache, partial
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The properties. Each yields a sentence for each way in which a result breaks it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from random import Random

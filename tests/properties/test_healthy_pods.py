@@ -1,7 +1,5 @@
 """Caution isn't bought with silence: common healthy pods get the best result that they can."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

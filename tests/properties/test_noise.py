@@ -1,7 +1,5 @@
 """A service that fails now and then gets a verdict, and isn't blamed for that."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

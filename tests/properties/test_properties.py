@@ -1,7 +1,5 @@
 """No generated kill breaks a property, and enough of them pass for that to mean something."""
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Runs threads one at a time, in the order of a virtual clock."""
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import time

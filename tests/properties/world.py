@@ -1,7 +1,5 @@
 """What really happens to the pods of a case. Times are seconds since the kill."""
 
-from __future__ import annotations
-
 import math
 
 from tests.properties.cases import HOLD, Caller, Case

@@ -1,7 +1,5 @@
 """Applies objects without kubectl, which parses the API's schemas for half a second each time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import closing
 

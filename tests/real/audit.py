@@ -1,7 +1,5 @@
 """Matches requests from the audit log with the permissions that the chart grants."""
 
-from __future__ import annotations
-
 from tests.contract.manifests import Json
 from tests.deploy.permissions import Right
 

@@ -1,7 +1,5 @@
 """Follows the API server's audit log."""
 
-from __future__ import annotations
-
 import threading
 from pathlib import Path
 from typing import Any

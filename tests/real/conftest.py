@@ -1,7 +1,5 @@
 """What the tests on a real control plane share."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from datetime import UTC, datetime

@@ -3,8 +3,6 @@
 No containers: the binaries of ``make tools``, as processes, in a folder of their own.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import secrets
@@ -309,7 +307,7 @@ class ControlPlane:
         except urllib.error.HTTPError as refusal:
             refusal.close()
             return False
-        except (OSError, ssl.SSLError):
+        except OSError, ssl.SSLError:
             return False
 
 

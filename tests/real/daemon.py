@@ -1,7 +1,5 @@
 """``chaosd run`` as a process on a real control plane."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """chaosd as it is deployed: the chart on a real API server, and a process in place of its pod."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A running daemon on a sandbox whose pods are real etcd members."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path

@@ -5,8 +5,6 @@ a pod ends its member for real, and the pod that comes back starts it again on i
 listen on 127.0.0.1; their pods have addresses of their own, which the adapter translates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Nodes of one's own on a real control plane, what runs on them, and chaosd deployed beside."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Mapping, Sequence

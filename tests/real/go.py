@@ -1,7 +1,5 @@
 """The environment of the Go programs that tests start."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 RARE_GC = {"GOGC": "400", "GOMEMLIMIT": "1GiB"}

@@ -5,8 +5,6 @@ A process of its own. Each line of its input is ``+ PID`` (a process group that 
 system closes the pipe: then the groups that are left are killed, and the folders removed.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Kubeconfigs with a token."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

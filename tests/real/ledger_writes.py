@@ -1,7 +1,5 @@
 """Tell from the body of a request what it writes to the ledger."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Stand-ins for EC2 and for the kubelet that would run a helper pod."""
 
-from __future__ import annotations
-
 import boto3
 
 from chaosd.ledger.ledger import Intent

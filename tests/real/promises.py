@@ -1,7 +1,5 @@
 """Checks the promises against the API server's audit log and the ledger."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass

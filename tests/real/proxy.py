@@ -5,8 +5,6 @@ all that it is sent, the token too. A request that nothing is to happen to arriv
 does its answer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import re

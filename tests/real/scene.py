@@ -1,7 +1,5 @@
 """A daemon behind a fault proxy in a shop, and a way to run several scenarios at once."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """A namespace with workloads on a real control plane, and what chaosd did there."""
 
-from __future__ import annotations
-
 import subprocess
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A proxy before the client port of a member whose answers come slowly, or not at all."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Self
 

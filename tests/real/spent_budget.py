@@ -1,7 +1,5 @@
 """A disruption budget that a failed eviction has used up."""
 
-from __future__ import annotations
-
 from tests.contract.manifests import budget, deployment
 from tests.contract.site import Site
 

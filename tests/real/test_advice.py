@@ -1,7 +1,5 @@
 """``blockers`` against the real ``kubectl drain``, before and after all advice is followed."""
 
-from __future__ import annotations
-
 import os
 from functools import partial
 from pathlib import Path

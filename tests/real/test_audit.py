@@ -3,8 +3,6 @@
 One daemon for each mode, as a ServiceAccount of its own.
 """
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack

@@ -1,8 +1,6 @@
 """Least privilege with nodes and helper pods: the audit log of each mode, against what the chart
 grants for it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An unreachable real cluster is reported clearly, and waited for where that may help."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """The benchmarks of a real API server run, at a size at which their seconds mean nothing."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What the disruption controller does in its own time, which is minutes, and budget drills."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A custom kind on a real API server: its own opt-in label, its count, and its permissions."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

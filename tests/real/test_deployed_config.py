@@ -1,7 +1,5 @@
 """Deployed chaosd when its ConfigMap changes or its ledger is deleted."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import yaml

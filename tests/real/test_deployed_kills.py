@@ -1,7 +1,5 @@
 """Deployed chaosd with only its own permissions: kills, recoveries and budgets."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """chaosd as it is deployed: who may be a victim, and that chaosd itself never is."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.contract.manifests import OPT_IN, Json, deployment

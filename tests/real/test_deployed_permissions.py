@@ -1,7 +1,5 @@
 """Deployed chaosd when its token, permissions or namespaces are taken away."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Real members of etcd with authentication on."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace

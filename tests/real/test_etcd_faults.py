@@ -1,7 +1,5 @@
 """chaosd refuses to kill real etcd members during a fault, and says why."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """``chaosd run`` kills real members in the pods of a sandbox, and reports the cost."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from tests.real.etcd_daemon import PODS, Running

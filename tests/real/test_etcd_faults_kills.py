@@ -1,7 +1,5 @@
 """Kills of real etcd members, and changes between the guard's check and the kill."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Real clusters of etcd of another shape: learners, removed members, five members, a full one."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.reasons import Code

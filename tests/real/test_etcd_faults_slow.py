@@ -1,7 +1,5 @@
 """Slow real etcd members: each check times out and refuses the kill."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack
 

@@ -1,7 +1,5 @@
 """The adapter of etcd against real members with TLS, and what goes wrong with them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import closing

@@ -3,8 +3,6 @@
 The helper's /proc shows only these members, so it can't kill anything else. The tests play systemd.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import closing, redirect_stderr

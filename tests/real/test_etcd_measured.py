@@ -1,7 +1,5 @@
 """``chaosd run`` with real etcd: the backup gate, a snapshot check, and what kills cost."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.real.etcd_daemon import FILE, Running

@@ -1,7 +1,5 @@
 """Kill after kill on a real etcd cluster: the quorum is never lost by chaosd, and no write is."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.real.control_plane import binary

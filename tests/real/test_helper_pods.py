@@ -1,7 +1,5 @@
 """Helper pods and the admission of a real API server: privileged pods need a namespace for them."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

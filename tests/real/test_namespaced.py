@@ -1,7 +1,5 @@
 """chaosd as it is deployed in namespaced mode: a Role in each namespace suffices."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.contract.manifests import OPT_IN, deployment

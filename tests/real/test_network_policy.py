@@ -1,7 +1,5 @@
 """The NetworkPolicy that ``explain`` prints, with real kubectl."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 

@@ -1,7 +1,5 @@
 """Nodes on a real control plane: drained, held and put back, or not begun, or called off."""
 
-from __future__ import annotations
-
 import json
 import re
 from functools import partial

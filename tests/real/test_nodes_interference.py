@@ -1,7 +1,5 @@
 """Users interfere with a node that chaosd drains, and get it back."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from functools import partial

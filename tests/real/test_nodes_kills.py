@@ -1,7 +1,5 @@
 """A leader that is killed or frozen at each step of a drain, and the one that follows it."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """Reboots, terminations and crashes. The test plays the helper pod and the cloud."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Every suggested patch, on random pods, with real kubectl. PATCH_SEED draws other pods."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """`chaosd check-backup` and the CronJob's program, on snapshots of a real API server's etcd."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import hashlib

@@ -1,7 +1,5 @@
 """A cluster with one planted weakness for each rule, and their fixes."""
 
-from __future__ import annotations
-
 import base64
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """``chaosd sandbox --scenario etcd``: the real daemon kills real members, which end with it."""
 
-from __future__ import annotations
-
 import json
 import signal
 from contextlib import suppress

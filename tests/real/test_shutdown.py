@@ -1,7 +1,5 @@
 """What a kill shows of a Service, by the EndpointSlices that Kubernetes' own controllers write."""
 
-from __future__ import annotations
-
 import socket
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A real API server accepts what the hostile tenant of tests/years writes, and nothing wilder."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Halts in the middle of a burst: by chaosd's own command, and by kubectl alone."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from functools import partial

@@ -1,7 +1,5 @@
 """A leader that is killed or frozen in the middle of a kill, and the one that follows it."""
 
-from __future__ import annotations
-
 import signal
 from functools import partial
 from itertools import product

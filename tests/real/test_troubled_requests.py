@@ -1,7 +1,5 @@
 """Requests and answers between a daemon and the real API server that are lost, late or refused."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A whole minute without the API server, and a kill that it was in the middle of."""
 
-from __future__ import annotations
-
 import signal
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Users roll out, scale, delete and recreate workloads while chaosd kills them."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Callable, Iterator

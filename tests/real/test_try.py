@@ -1,7 +1,5 @@
 """``chaosd try`` with Kubernetes' own role ``edit``, in one namespace."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What a kill on a real control plane is blamed for, and what is unrelated trouble."""
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 

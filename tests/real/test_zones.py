@@ -1,7 +1,5 @@
 """``risks --zone`` against the real scheduler, before and after its advice is followed."""
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 

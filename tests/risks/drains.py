@@ -3,8 +3,6 @@
 It runs on any cluster with three nodes that it may cordon: on kwok, and on real kubelets.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

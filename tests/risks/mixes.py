@@ -1,7 +1,5 @@
 """A seeded generator of workloads, budgets and autoscalers, one mix for each namespace."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from random import Random

@@ -1,7 +1,5 @@
 """Serves the lists that a real Kubernetes made of the manifests in cases/cluster."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

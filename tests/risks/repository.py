@@ -1,7 +1,5 @@
 """Manifests in files and folders, and what ``chaosd risks`` says about them."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from pathlib import Path
 from random import Random

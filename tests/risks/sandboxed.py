@@ -1,7 +1,5 @@
 """Manifests in a simulated cluster that also serves autoscalers, webhooks and custom workloads."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """Runs a scan, or the nightly scan, on a simulated cluster."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from chaosd.findings import Coverage, Finding

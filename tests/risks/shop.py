@@ -1,7 +1,5 @@
 """A Deployment that no rule complains about, with its Service and budget, and ways to spoil it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from copy import deepcopy

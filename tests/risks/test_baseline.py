@@ -1,7 +1,5 @@
 """``--baseline``: only new findings fail."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Small manifests that once got a wrong finding or a harmful fix, each with its right answer."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """When certificates expire."""
 
-from __future__ import annotations
-
 import base64
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

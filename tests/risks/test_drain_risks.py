@@ -1,7 +1,5 @@
 """Anti-affinity, loose budgets, operators and circles of webhooks: what a drain runs into."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Small signs in a manifest that make a fix harmful, or that only seem to."""
 
-from __future__ import annotations
-
 import json
 from copy import deepcopy
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The nightly risk scan, in a daemon that may kill."""
 
-from __future__ import annotations
-
 import json
 import random
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """What kills have shown of a finding."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

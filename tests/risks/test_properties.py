@@ -1,7 +1,5 @@
 """What holds for any mix of workloads, Services, budgets and autoscalers. The mixes are seeded."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from random import Random

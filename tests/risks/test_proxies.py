@@ -1,7 +1,5 @@
 """A TCP probe is no fix where a proxy would accept its connection."""
 
-from __future__ import annotations
-
 from tests.risks.shop import container, findings, read, shop
 from tests.support.tables import named_rows
 

@@ -1,7 +1,5 @@
 """What a patch says about the time until a restart, and the pods that no patch may restart."""
 
-from __future__ import annotations
-
 import re
 from itertools import product
 

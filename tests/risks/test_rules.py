@@ -1,7 +1,5 @@
 """Each rule finds its risk and fixes it. Where a fix could do harm, it says what to check."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """``--output sarif``, with what GitHub's code scanning requires of it."""
 
-from __future__ import annotations
-
 import json
 from contextlib import chdir
 from pathlib import Path

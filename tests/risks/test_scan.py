@@ -1,7 +1,5 @@
 """Scans of a cluster: what only its pods show, and what happens when something can't be read."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

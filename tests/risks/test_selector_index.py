@@ -1,7 +1,5 @@
 """The index finds the same objects as their selectors do."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.k8s.selector import Selector

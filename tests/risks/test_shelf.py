@@ -1,7 +1,5 @@
 """A scan keeps a cluster compressed, and judges one namespace at a time."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The plot shows what the report said then, also after the kills behind it have expired."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from random import Random
 

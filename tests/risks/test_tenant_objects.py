@@ -1,7 +1,5 @@
 """One tenant's objects spoil no scan for the others."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

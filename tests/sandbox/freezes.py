@@ -1,7 +1,5 @@
 """A workload in the sandbox, and helper pods that freeze its containers."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from chaosd.sandbox.objects import Json, stamp

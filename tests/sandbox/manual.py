@@ -1,7 +1,5 @@
 """The text of docs/sandbox.md, for tests that run its examples."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 PAGE = (Path(__file__).parents[2] / "docs" / "sandbox.md").read_text()

@@ -1,7 +1,5 @@
 """A small cluster in virtual time, and short ways to talk to it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import timedelta

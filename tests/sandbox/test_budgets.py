@@ -1,7 +1,5 @@
 """The PodDisruptionBudget controller computes what the real one computes."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The store: revisions, history, snapshots, determinism."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import msgspec

@@ -1,7 +1,5 @@
 """``chaosd sandbox`` with the scenario etcd, and a demo with a user's configuration."""
 
-from __future__ import annotations
-
 import re
 import socket
 import sys

@@ -1,7 +1,5 @@
 """The routes below /sandbox/: faults, denials, requests and removals."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What docs/sandbox.md shows works."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

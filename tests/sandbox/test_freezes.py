@@ -1,7 +1,5 @@
 """Frozen containers: their helpers, their probes, and what happens when either side dies."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

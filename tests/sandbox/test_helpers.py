@@ -1,7 +1,5 @@
 """Helper pods: what their program would do to machines and containers, and how that comes back."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

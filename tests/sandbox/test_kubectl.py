@@ -1,7 +1,5 @@
 """The real kubectl works on the sandbox."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Pods that elect a leader, depend on others, or flap."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.sandbox import elections, health

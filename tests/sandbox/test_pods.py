@@ -1,7 +1,5 @@
 """Scheduler and kubelets: pods are bound, start, become Ready, finish."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

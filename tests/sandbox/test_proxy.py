@@ -1,7 +1,5 @@
 """Pods that are real HTTP servers, and the cluster IPs in front of them."""
 
-from __future__ import annotations
-
 import secrets
 import socket
 import sys
@@ -70,7 +68,7 @@ def outcome(address: str, path: str) -> int | str:
             return connection.getresponse().status
         except ConnectionRefusedError:
             return "refused"
-        except (ConnectionResetError, BrokenPipeError):
+        except ConnectionResetError, BrokenPipeError:
             return "reset"
 
 

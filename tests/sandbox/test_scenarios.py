@@ -1,7 +1,5 @@
 """Ready-made clusters."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.sandbox.cluster import Cluster

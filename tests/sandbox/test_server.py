@@ -1,7 +1,5 @@
 """The same API over real HTTP: answers, cut connections, watches, signing in."""
 
-from __future__ import annotations
-
 import json
 import threading
 import time

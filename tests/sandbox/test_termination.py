@@ -1,7 +1,5 @@
 """How a deleted pod ends, and what a watch replays of it."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import msgspec

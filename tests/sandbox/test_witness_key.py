@@ -1,7 +1,5 @@
 """A simulated witness answers however its pod spells the workload."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.sandbox.witness import WITNESS_FOR, witness_key

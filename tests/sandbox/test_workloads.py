@@ -1,7 +1,5 @@
 """Workloads keep as many pods of their template as they ask for."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

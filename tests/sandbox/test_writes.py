@@ -1,7 +1,5 @@
 """Dry runs, updates, deletions of collections, and protobuf that can't be read."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -4,8 +4,6 @@ They may change only together with a line in the changelog, as they move every s
 `python -m tests.schedule.test_golden` writes them again.
 """
 
-from __future__ import annotations
-
 import json
 from datetime import date, timedelta
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Public holidays of countries and subdivisions."""
 
-from __future__ import annotations
-
 from datetime import date
 
 import pytest

@@ -1,7 +1,5 @@
 """Interval arithmetic against sets of whole seconds."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from itertools import pairwise
 

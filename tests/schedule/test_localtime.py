@@ -1,7 +1,5 @@
 """Wall-clock times become the right instants, also where the clock jumps."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta, timezone
 from zoneinfo import ZoneInfo
 

@@ -1,7 +1,5 @@
 """Mean-time schedules keep the configured mean, evenly over the time open for kills."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from datetime import UTC, date, datetime, timedelta

@@ -1,7 +1,5 @@
 """Days of the month, and the windows and schedules that use them."""
 
-from __future__ import annotations
-
 from calendar import monthrange
 from datetime import UTC, date, datetime, timedelta
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Days and times of day as text, and rules in words."""
 
-from __future__ import annotations
-
 from datetime import date
 
 import pytest

@@ -1,7 +1,5 @@
 """Slots of every kind of schedule: their times, their names, and that spans add up."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """Cron expressions: what they mean, also when the clock changes, and what is refused."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 

@@ -1,7 +1,5 @@
 """Windows on ordinary days: reasons, changes, edges, zones, and when a kill may start."""
 
-from __future__ import annotations
-
 from datetime import date, datetime, timedelta
 
 import pytest

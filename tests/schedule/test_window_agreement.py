@@ -1,7 +1,5 @@
 """Openings, open intervals and start intervals agree with each other and the wall clock."""
 
-from __future__ import annotations
-
 from datetime import date, datetime, timedelta
 from itertools import pairwise
 from zoneinfo import ZoneInfo

@@ -1,7 +1,5 @@
 """Windows on the days when the clock is put forward or back: less time is open."""
 
-from __future__ import annotations
-
 from datetime import date, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """``python -m tests.soak``: two soaks of a real etcd, and their figures as a table."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 

@@ -6,8 +6,6 @@ and one for pods that evicts whatever has opted in, members among it. Nothing is
 what is promised.
 """
 
-from __future__ import annotations
-
 import io
 import statistics
 import tempfile

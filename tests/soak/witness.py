@@ -1,7 +1,5 @@
 """Members whose exits are recorded, and faults that don't come from chaosd."""
 
-from __future__ import annotations
-
 import os
 import random
 import signal

@@ -1,7 +1,5 @@
 """A client of etcd that writes all the time, and in the end reads every write that was answered."""
 
-from __future__ import annotations
-
 import base64
 import threading
 import time

@@ -47,8 +47,6 @@ of these drains were scripted. `dead`: a node was rebooted without a drain. `han
 but the last 20 are packed.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 

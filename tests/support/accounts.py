@@ -1,7 +1,5 @@
 """What ``chaosd history`` prints of one kill."""
 
-from __future__ import annotations
-
 from chaosd.evidence.wording.history_answer import judge_kill
 from chaosd.outputs.pages.page import text
 

@@ -1,7 +1,5 @@
 """A clock for everything in a test: the sandbox's, the adapters' and the engine's."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from chaosd.api_client.clock import ServerClock

@@ -1,7 +1,5 @@
 """The owner's consent to harm, for tests that are about something else."""
 
-from __future__ import annotations
-
 from chaosd.k8s.owner_keys import ACTIONS, ALLOW_DATA_LOSS, ALLOW_OUTAGE
 from chaosd.sandbox.cluster import Cluster
 

@@ -1,7 +1,5 @@
 """Put a scene's own parts into a process that is already wired."""
 
-from __future__ import annotations
-
 
 def swap(context: object, **dependencies: object) -> None:
     """Replace dependencies of a Context, which chaosd itself never does."""

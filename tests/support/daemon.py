@@ -1,7 +1,5 @@
 """A fully wired daemon over any transport, clock and file, which the test steps."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime
 from typing import Any

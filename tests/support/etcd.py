@@ -3,8 +3,6 @@
 They elect a leader at once when they have a quorum, and answer no linearizable read without one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Pods that fail without chaosd."""
 
-from __future__ import annotations
-
 from chaosd.ledger.cut_shown import CutPod
 from chaosd.ledger.shown import Served, ServiceCheck, Shown
 from chaosd.sandbox.pods import NEVER_READY

@@ -1,7 +1,5 @@
 """A guard that objects to nothing, for tests whose guards object to something."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from chaosd.config.model import Configuration

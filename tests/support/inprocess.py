@@ -1,7 +1,5 @@
 """A transport to a simulated cluster in the same process: no sockets, no threads, virtual time."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from urllib.parse import unquote
 

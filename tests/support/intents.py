@@ -1,7 +1,5 @@
 """Intents as an attempt writes them down, for tests of what comes after that."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A simulated cluster in virtual time with the adapters on it, and what it was asked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """Reads the lock files of the repository."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Servers on loopback that end with their block: HTTP, and TCP on an event loop of its own."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import threading

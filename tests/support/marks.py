@@ -1,7 +1,5 @@
 """Pytest marks that several test modules share."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """A missing real part is a loud skip on a laptop, and a failure in CI."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from typing import NoReturn

@@ -1,7 +1,5 @@
 """Reads a daemon's log lines and metrics."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """httpx for plain HTTP on loopback."""
 
-from __future__ import annotations
-
 import ssl
 from functools import partial
 from typing import Any

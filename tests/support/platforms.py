@@ -1,7 +1,5 @@
 """Nodes as each platform registers them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from chaosd.sandbox.cluster import Cluster

@@ -1,7 +1,5 @@
 """Free ports for programs that need theirs before they listen."""
 
-from __future__ import annotations
-
 import os
 import random
 import socket

@@ -1,7 +1,5 @@
 """The kubelet's probe loop, step by step. It shares no code or formula with chaosd."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

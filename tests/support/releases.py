@@ -1,7 +1,5 @@
 """The files of a release, from the history of this repository."""
 
-from __future__ import annotations
-
 import subprocess
 import tarfile
 from io import BytesIO

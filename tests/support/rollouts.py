@@ -1,7 +1,5 @@
 """An Argo Rollout that has taken over from a Deployment."""
 
-from __future__ import annotations
-
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.objects import owner_reference
 from tests.support import scenarios

@@ -1,7 +1,5 @@
 """The parts of the sandbox that tests need for faults, denials, and a journal of what it saw."""
 
-from __future__ import annotations
-
 from chaosd.sandbox.access import Access, Denial
 from chaosd.sandbox.api import Api
 from chaosd.sandbox.faults import ConnectionLost, Faults, Rule

@@ -1,7 +1,5 @@
 """What tests put into a simulated cluster."""
 
-from __future__ import annotations
-
 from chaosd.sandbox.examples import nodes, usual
 from chaosd.sandbox.scenarios import (
     cron_job,

@@ -1,7 +1,5 @@
 """A transport that answers from a script, for answers that no simulated cluster gives."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 

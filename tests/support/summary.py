@@ -1,7 +1,5 @@
 """The last lines of a run: what it left out, what was missing, and what should be marked slow."""
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from collections.abc import Generator, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Walks syntax trees, for the tests that read all the source."""
 
-from __future__ import annotations
-
 import ast
 
 

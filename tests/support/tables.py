@@ -1,7 +1,5 @@
 """Test tables whose rows have names, so that a failure reads well and `-k` finds a row."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 import pytest

@@ -1,7 +1,5 @@
 """A reporter that records every call."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Figures of real traffic, and what they show of a workload."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from contextlib import closing

@@ -1,7 +1,5 @@
 """How the planner, the report and ``chaosd try`` treat one workload, without a cluster."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from types import SimpleNamespace
 from typing import NamedTuple

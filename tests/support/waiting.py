@@ -1,7 +1,5 @@
 """Waits for asynchronous changes."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import TypeVar

@@ -1,7 +1,5 @@
 """The network between chaosd and the witnesses of a simulated cluster: no sockets, virtual time."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """A simulated cluster without chaosd, and somebody who runs ``chaosd try`` against it."""
 
-from __future__ import annotations
-
 import os
 import pty
 import secrets

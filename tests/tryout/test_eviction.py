@@ -1,7 +1,5 @@
 """``chaosd try`` from its question to its result, in real time."""
 
-from __future__ import annotations
-
 import signal
 import sys
 

@@ -1,7 +1,5 @@
 """From outside a cluster, nothing is sent to its IPs."""
 
-from __future__ import annotations
-
 from chaosd.daemon.wiring import connect
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.measurement_plan import MeasurementPlan, Subject

@@ -1,7 +1,5 @@
 """What stops ``chaosd try`` before it writes anything."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.daemon.wiring import connect

@@ -1,7 +1,5 @@
 """Runs ``chaosd check`` with the example plug-in of docs/victims.md installed."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

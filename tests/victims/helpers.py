@@ -1,7 +1,5 @@
 """A cluster for helper pods, with the status that a kubelet would write."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Any

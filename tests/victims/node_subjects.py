@@ -1,7 +1,5 @@
 """Nodes and policies about them for tests: all fine, until a test changes something."""
 
-from __future__ import annotations
-
 import dataclasses
 
 from hypothesis import strategies as st

@@ -4,8 +4,6 @@ Don't adapt this file to a change in chaosd: it stands for the packages of users
 adapted either. Its victims are the consumers of a message broker, which it pauses one by one.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """Scopes for targets: a policy, what it selects, and how the cluster is read."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Workloads, pods, nodes and policies for tests: all fine, until a test changes something."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from typing import Any

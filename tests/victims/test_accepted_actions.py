@@ -1,7 +1,5 @@
 """``chaosd.io/actions`` only ever narrows what policies for pods do."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

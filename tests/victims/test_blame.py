@@ -1,7 +1,5 @@
 """Whether a kill is to blame for what did not recover, and what the cluster says is wrong."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """chaosd causes no harm that it can foresee, unless somebody has agreed to that harm."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

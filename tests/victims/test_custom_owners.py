@@ -1,7 +1,5 @@
 """Pods whose ReplicaSets, or which themselves, belong to an object of a custom kind."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.config.model import Select

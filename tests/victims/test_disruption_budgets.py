@@ -1,7 +1,5 @@
 """Whether disruption budgets let a pod go, known before the API server is asked."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.k8s.budgets import Budget

@@ -1,7 +1,5 @@
 """The draw: stable, fair, in little memory, and blind to the order of what it is given."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from random import Random

@@ -1,7 +1,5 @@
 """Which workloads may be killed, and every reason why others may not."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

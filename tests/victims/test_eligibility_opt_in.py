@@ -1,7 +1,5 @@
 """Opting in and vetoes: on which objects a label counts, and what outweighs what."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import msgspec

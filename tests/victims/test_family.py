@@ -1,7 +1,5 @@
 """Workloads that share a controller have one lock, one cooldown and one health."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The helper pod: its arguments, its manifest, and its creation."""
 
-from __future__ import annotations
-
 import dataclasses
 from typing import Any
 

@@ -1,7 +1,5 @@
 """When the outcome of a helper pod is known, and what it is."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The advance check that helper pods can be created."""
 
-from __future__ import annotations
-
 import dataclasses
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What became of a process kill: only the helper's own report can tell."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.ledger.ledger import StepAction, StepState

@@ -1,7 +1,5 @@
 """A helper that starts late and runs more than once acts at most once."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from pathlib import Path
 from tempfile import TemporaryDirectory

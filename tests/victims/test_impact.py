@@ -1,7 +1,5 @@
 """What a step takes down, as guards are asked about it."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

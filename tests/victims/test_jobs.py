@@ -1,7 +1,5 @@
 """Which Jobs are spared, as they might end for good if they lost a pod."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A volume is local if no other node matches its affinity, whatever the key."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.reasons import Code

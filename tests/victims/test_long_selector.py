@@ -1,7 +1,5 @@
 """A workload's selector can be longer than any URL that a server takes."""
 
-from __future__ import annotations
-
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.victims.workloads import read_workload
 from tests.support import scenarios

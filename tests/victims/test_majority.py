@@ -1,7 +1,5 @@
 """A StatefulSet keeps a majority of its pods, unless its owner allows an outage."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """Workloads that other tools manage: kube-monkey's labels, and OpenShift's controllers."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """`select.names` means what it means to `re`, and no name makes it slow."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Namespaced mode: what is read, and what a namespace itself may say."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Which nodes are eligible by their own fields, and every reason why others are not."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

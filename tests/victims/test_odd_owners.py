@@ -1,7 +1,5 @@
 """The API server accepts any text as an owner's kind and name. No such owner becomes a workload."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

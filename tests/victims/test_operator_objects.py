@@ -1,7 +1,5 @@
 """An operator's object opts in by its own label, and says how many pods it wants."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.config.model import Select

@@ -1,7 +1,5 @@
 """What owners write counts in each clear spelling, and an error in a guard spares the workload."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """What pods as victims ask of the API server, against the table of permissions."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Where an action can't work, nothing is begun, and the reason names the cause."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

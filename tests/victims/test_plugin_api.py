@@ -1,7 +1,5 @@
 """A plug-in that uses all of the public Python API keeps working."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -4,8 +4,6 @@ It is shown with the example of docs/victims.md. ``VICTIMS=outage:Outage`` runs 
 on another class whose workloads are changed and changed back.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import importlib
 import os

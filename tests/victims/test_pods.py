@@ -1,7 +1,5 @@
 """Which pods may be the victim, and every reason why others may not."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.config.model import Select

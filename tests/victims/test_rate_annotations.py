@@ -1,7 +1,5 @@
 """Annotations that lower a workload's rate, and those that can't be followed."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """A kill rate counts on a workload, on its pod template and on its namespace."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """When a workload has recovered from a kill, and when nothing will come back."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Replacements that admission, a gate or a Job's backoff holds back."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which permissions a configuration needs, and how a missing one is reported."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

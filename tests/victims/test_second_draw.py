@@ -1,7 +1,5 @@
 """Workloads that are only rejected after the draw don't crowd the others out."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """Two of chaosd's own kills never add up to more than a shared budget allows."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """A pod on a node that may be about to be emptied doesn't count as the one that still serves."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Whatever the owner of a workload writes costs only that workload its kills."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

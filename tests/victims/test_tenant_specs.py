@@ -1,7 +1,5 @@
 """Long and odd values in specs and labels."""
 
-from __future__ import annotations
-
 from chaosd.k8s.quantity import amount
 from chaosd.k8s.selector import from_label_selector
 from chaosd.victims.pod.drawn import container_of

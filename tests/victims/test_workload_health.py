@@ -1,7 +1,5 @@
 """When a workload's own status says that it is healthy, for every kind."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.victims.eligibility import unhealthy_reasons

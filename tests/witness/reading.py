@@ -1,7 +1,5 @@
 """chaosd's side of the contract: its own request, parser and rules, pointed at a port."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime

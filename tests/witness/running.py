@@ -1,7 +1,5 @@
 """Witnesses that run: on a thread with short intervals, or as the real command."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Real PostgreSQL, its poolers, Redis and NATS on loopback, each with a folder of its own."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Addresses as other clients take them: they work on real servers, or are refused at the start."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import parse_qsl

@@ -1,7 +1,5 @@
 """``chaosd witness`` as a process, and its errors."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -1,7 +1,5 @@
 """Both sides of the contract: real servers, a witness, and chaosd's own reading of it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

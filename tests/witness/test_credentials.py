@@ -1,7 +1,5 @@
 """Password files, as editors and shells write them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The manifests to copy fit the command, chaosd's own manifests, and each other."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

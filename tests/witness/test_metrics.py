@@ -1,7 +1,5 @@
 """The metrics server, with clients that misbehave."""
 
-from __future__ import annotations
-
 import socket
 import struct
 import threading

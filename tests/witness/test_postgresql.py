@@ -1,7 +1,5 @@
 """The witness against real PostgreSQL servers, with only the grants of postgresql.sql."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import subprocess

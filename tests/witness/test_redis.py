@@ -3,8 +3,6 @@
 Set REDIS_SERVER to the path of valkey-server to run them against Valkey.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

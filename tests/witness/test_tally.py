@@ -1,7 +1,5 @@
 """The bookkeeping, in virtual time: never a false loss, and never a false all-clear."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

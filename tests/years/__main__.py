@@ -1,7 +1,5 @@
 """``python -m tests.years``: tries new seeds for a while, or one again."""
 
-from __future__ import annotations
-
 import argparse
 import random
 import sys

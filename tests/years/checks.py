@@ -1,7 +1,5 @@
 """Checks the promises against what the cluster saw, without calling chaosd's own rules."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """A year of drains, reboots and evictions, in which others also evict pods and remove nodes."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Lists what chaosd reads from a cluster's objects, by inspecting its decoders and its source."""
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 import re

@@ -3,8 +3,6 @@
 Nothing stays frozen, and nothing is killed that wasn't allowed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from pathlib import Path

@@ -1,8 +1,6 @@
 """What `chaosd history` says, held against what the cluster saw: never a false "no", and never an
 invented kill or reboot."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Iterator
 from contextlib import redirect_stderr

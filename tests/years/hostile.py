@@ -4,8 +4,6 @@ tests/real/test_tenant.py checks that a real API server accepts these values, an
 are listed as refused. tests/years/test_tenant.py checks that no field is missing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache

@@ -1,7 +1,5 @@
 """What a hostile tenant can write into a NetworkPolicy. These count on no validation."""
 
-from __future__ import annotations
-
 from tests.years.hostile import INT32, NAME, ODD, Field
 
 _TEXTS = ("", ODD, NAME)

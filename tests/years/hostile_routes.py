@@ -4,8 +4,6 @@ Controllers copy its values into a status, and validation depends on what is ins
 count on none. They are only ever judged: no test sends anything to them.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from tests.years.hostile import INT32, NAME, ODD, Add, Field

@@ -1,7 +1,5 @@
 """The other controllers of a cluster: a descheduler, an autoscaler, and people with kubectl."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any

@@ -4,8 +4,6 @@ chaosd begins no kill that would leave nothing serving, and ends a fault when th
 workload has a budget, so nothing else would stop it.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial

@@ -1,7 +1,5 @@
 """Asks a world's chaosd everything: each command, page, API route, message and the metrics."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import re

@@ -1,7 +1,5 @@
 """A year of partial drains, in which people change things between the taint and the evictions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A year with a hostile tenant, whose workloads are victims and bystanders."""
 
-from __future__ import annotations
-
 import io
 import logging
 import random

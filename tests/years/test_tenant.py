@@ -1,7 +1,5 @@
 """Whatever a tenant writes into its objects, chaosd keeps working for everybody else."""
 
-from __future__ import annotations
-
 import random
 import re
 from collections.abc import Iterator

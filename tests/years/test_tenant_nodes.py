@@ -1,7 +1,5 @@
 """A tenant's pods on a drained node neither fill the ledger nor break a result."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

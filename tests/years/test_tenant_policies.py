@@ -1,7 +1,5 @@
 """No value in a tenant's NetworkPolicy breaks the advice, or changes whom it admits."""
 
-from __future__ import annotations
-
 from chaosd.api_client.resources import NETWORK_POLICIES, PODS
 from chaosd.k8s.pods import Pod
 from chaosd.measure.service.barrier import Callee, read_barrier

@@ -1,7 +1,5 @@
 """No value in a tenant's routes leads to anything that the platform team hasn't listed."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.measure.front_door.door import NotChecked

@@ -1,7 +1,5 @@
 """Whatever a tenant's witness is or says, chaosd keeps working for everybody else."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Each request of each action fails in every way: no slot kills twice, and kills go on."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

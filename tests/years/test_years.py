@@ -1,7 +1,5 @@
 """The promises hold in complete daemons, whatever goes wrong, over the fixed seeds."""
 
-from __future__ import annotations
-
 from collections import Counter
 from datetime import timedelta
 from pathlib import Path

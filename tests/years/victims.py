@@ -1,7 +1,5 @@
 """The walk's victims: each action's policy, what it needs, and its effect on the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from copy import copy
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """One slot after the other of one action, in which one request goes wrong."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from datetime import UTC, datetime, timedelta

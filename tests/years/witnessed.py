@@ -3,8 +3,6 @@
 Nothing is killed against its word, and chaosd says of each kill only what really happened.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -265,7 +263,7 @@ class YearWithWitness(Year):
         self._unforgiven.append((self.now(), False))
         try:
             LedgerStore(self._command().ledger).change(partial(forgive_loss, workload=DB))
-        except (CallFailed, Died):
+        except CallFailed, Died:
             self.after(5, self._forgive)
 
     def calm_down(self) -> None:

@@ -1,7 +1,5 @@
 """A simulated cluster and complete daemons in virtual time, where any request can go wrong."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -268,7 +266,7 @@ class World:
     def _quietly(self, do: Callable[[], object]) -> None:
         try:
             do()
-        except (CallFailed, LedgerUnusable, Died):
+        except CallFailed, LedgerUnusable, Died:
             self.tell("(which failed)")
 
     # --- processes

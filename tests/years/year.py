@@ -1,7 +1,5 @@
 """A year of a cluster, from a seed: its people, and what chaosd promises them."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
@@ -385,7 +383,7 @@ class Year(World):
                     self.acknowledged()
                     self.after(self.random.uniform(10, 20_000), self._resume)
                     return
-            except (CallFailed, LedgerUnusable, Died):
+            except CallFailed, LedgerUnusable, Died:
                 self.counts["errors of people"] += 1
             self.after(5, step)
 
@@ -404,7 +402,7 @@ class Year(World):
         try:
             resume_now(LedgerStore(connection.ledger))
             self._halting = False
-        except (CallFailed, LedgerUnusable, Died):
+        except CallFailed, LedgerUnusable, Died:
             self.after(1, self._resume)
 
     def _burn(self, state: State | None = None) -> None:
@@ -508,7 +506,7 @@ class Year(World):
             lost = store.read().ledger.halt
             for node in find_strays(reads, store, connection.namespace, now):
                 remove_stray(reads, node.node, node.value)
-        except (CallFailed, LedgerUnusable, Died):
+        except CallFailed, LedgerUnusable, Died:
             self.after(5, self._mend)
             return
         self.counts["ledgers mended"] += bool(lost and lost.who == "chaosd")

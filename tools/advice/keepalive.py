@@ -1,7 +1,5 @@
 """Try gRPC keepalive: whether it breaks a quiet call, and how soon Java leaves a frozen server."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import time

@@ -1,7 +1,5 @@
 """Start the programs of a trial, and end them with all their children."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

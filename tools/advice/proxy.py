@@ -4,8 +4,6 @@ Each caller keeps one connection. It ends when the proxy closes that, since a ne
 go to another pod.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
@@ -85,7 +83,7 @@ async def _call(port: int, milliseconds: int, served: asyncio.Event) -> tuple[in
             writer.write(f"HEAD /{milliseconds} HTTP/1.1\r\nHost: shop\r\n\r\n".encode())
             try:
                 head = await reader.readuntil(b"\r\n\r\n")
-            except (ConnectionError, asyncio.IncompleteReadError):
+            except ConnectionError, asyncio.IncompleteReadError:
                 return errors, True
             if head.startswith(b"HTTP/1.1 200"):
                 served.set()

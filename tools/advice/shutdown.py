@@ -4,8 +4,6 @@ Each runs as process 1 of a new PID namespace, as in a container: only it gets t
 its exit ends all others.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

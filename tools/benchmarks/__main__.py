@@ -1,7 +1,5 @@
 """Measure, and print each figure with its budget and its goal. Exits 1 if a budget is exceeded."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -4,8 +4,6 @@ The binaries are those of ``make tools``. The store is written straight into etc
 in which the API server keeps it, and kept in a folder for the next time.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import shutil

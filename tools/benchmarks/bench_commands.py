@@ -4,8 +4,6 @@ They talk to a sandbox on loopback whose daemon is running, and read its seven p
 as in chaosd's pod. For a profile of one, run it with ``python -X importtime``.
 """
 
-from __future__ import annotations
-
 import io
 import logging
 import os

@@ -5,8 +5,6 @@ with mean times; the same with many kills in the ledger; and that with fewer mal
 start one after the other, then idle side by side. No slot is due during the run.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack

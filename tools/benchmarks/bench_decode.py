@@ -1,8 +1,6 @@
 """Reading pages of pods: chaosd's projections against the official client's models, same bytes."""
 
 # ruff: noqa: ARG002 - the Transport protocol fixes the parameters
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from functools import partial

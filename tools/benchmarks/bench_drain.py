@@ -6,8 +6,6 @@ total adds chaosd's decision and restoring the node (kubectl: the uncordon). kub
 check recovery and has no ledger, lease or Events, so those requests are listed separately.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 

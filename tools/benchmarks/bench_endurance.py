@@ -5,8 +5,6 @@ to rest and is measured. Then the clock skips a day, so that the ledger drops th
 would in production. The history keeps them all.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """A simulated year of 300 services under config/fleet.yaml, and the cost of their report."""
 
-from __future__ import annotations
-
 import gc
 import os
 import subprocess

@@ -5,8 +5,6 @@ expensive jobs in a row: it starts a new period, answers a history query, judges
 and runs the nightly scan for risks.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from datetime import datetime, timedelta

@@ -4,8 +4,6 @@ They are imported in order in one process, so a shared dependency counts for the
 that needs it. Some are also measured alone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 

@@ -4,8 +4,6 @@ nodes, simulated, and all opted in.
 https://kubernetes.io/docs/setup/best-practices/cluster-large/
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from functools import partial

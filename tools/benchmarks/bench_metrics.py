@@ -4,8 +4,6 @@ The daemon runs on a simulated cluster, and is scraped over HTTP. Most workloads
 history, and the ledger is full of recent ones. The time is that of the fastest scrape.
 """
 
-from __future__ import annotations
-
 import tempfile
 import time
 from collections.abc import Iterator, Sequence

@@ -6,8 +6,6 @@ pods fit. The baseline is the official client listing all nodes and pods. It lis
 pods, and its costs except memory are multiplied by ten.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from tools.benchmarks import attempts, official

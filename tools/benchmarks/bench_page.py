@@ -5,8 +5,6 @@ and the time to First Contentful Paint (https://w3c.github.io/paint-timing/). Th
 round counts, so `/workloads` is measured with the workloads that it keeps from the first one.
 """
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path

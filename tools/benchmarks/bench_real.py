@@ -6,8 +6,6 @@ models; where all have opted in, it lists pods as programs commonly do (the firs
 requests and bytes are taken as many times as there are more, memory is not).
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -5,8 +5,6 @@ clock ahead. The daemon does the rest as usual: it copies them to the history, p
 evidence in dry runs, and answers scrapes and pages. ``endurance`` covers the kills themselves.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta

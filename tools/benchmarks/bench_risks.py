@@ -4,8 +4,6 @@ Each Deployment is behind a Service, and none has a budget, so every one of them
 ``chaosd risks --file`` reads 10,000 such documents, as kube-linter or kube-score do if installed.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

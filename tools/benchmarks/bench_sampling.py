@@ -4,8 +4,6 @@ The cluster and its three pods run in another process, on loopback. Nothing is k
 kind of sample goes on all the time: this is a sampler at its busiest.
 """
 
-from __future__ import annotations
-
 import math
 import multiprocessing
 import socket

@@ -3,8 +3,6 @@
 The floor is the minimum work of any plan: one seeded ``random.Random`` for each workload.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from datetime import UTC, date, datetime, timedelta

@@ -3,8 +3,6 @@
 The floor is the minimum work of any draw: one SHA-256 and one comparison for each candidate.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import UTC, datetime, timedelta

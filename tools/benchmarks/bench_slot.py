@@ -4,8 +4,6 @@ A slot that names its workload reads that workload and what belongs to it, howev
 is; one that names none reads what opted in, by pages.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from urllib.parse import parse_qs
 

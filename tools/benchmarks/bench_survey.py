@@ -5,8 +5,6 @@ listing the opted-in pods, and listing all pods. For all pods it lists a tenth, 
 except memory are multiplied by ten.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from tools.benchmarks import attempts, official

@@ -11,8 +11,6 @@ On a busy machine, a survey of everything can outlast the time that an attempt h
 counts as a decision, although it ends before its write to the ledger.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """What the ready-made witnesses cost, beside a real PostgreSQL and Redis."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from collections.abc import Callable, Iterator

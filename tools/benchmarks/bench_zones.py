@@ -1,7 +1,5 @@
 """``chaosd risks --zone each`` as a whole process, on 5,000 nodes and 50,000 pods."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from typing import Any

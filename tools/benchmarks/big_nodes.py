@@ -1,7 +1,5 @@
 """What makes a node as heavy as a busy API server sends it: 10 KB, most of it the images it has."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tools.benchmarks.big_pods import CREATED

@@ -1,7 +1,5 @@
 """Pages of pods as a busy API server sends them: 11 KB each, about half of it managedFields."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

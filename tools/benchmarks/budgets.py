@@ -10,8 +10,6 @@ Any other time is reported with its goal, and never fails a run. Ratios differ b
 Python, so each version may have budgets of its own.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Fills a simulated cluster with many objects quickly, for benchmarks."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from chaosd.sandbox.cluster import Cluster

@@ -1,7 +1,5 @@
 """A sandbox whose pods answer on loopback, and policies that kill them as fast as chaosd can."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable
 from datetime import datetime

@@ -1,7 +1,5 @@
 """chaoskube as a baseline, if it is on the PATH."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Runs functions in child processes, so that measurements don't affect each other."""
 
-from __future__ import annotations
-
 import importlib
 import json
 import os

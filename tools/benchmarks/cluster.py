@@ -3,8 +3,6 @@
 Nothing moves in it (no controllers): everything in it is Ready and a day old.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

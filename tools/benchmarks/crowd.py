@@ -1,7 +1,5 @@
 """A sandbox with many workloads that all opted in, and a daemon that serves its page."""
 
-from __future__ import annotations
-
 import io
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """``chaosd run`` in a process of its own."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

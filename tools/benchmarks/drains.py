@@ -1,7 +1,5 @@
 """Drains equal nodes with chaosd and with kubectl, in clusters that record every request."""
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 import time

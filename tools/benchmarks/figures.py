@@ -1,7 +1,5 @@
 """The results of benchmarks: figures with a unit, a baseline and a goal, and their tables."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass

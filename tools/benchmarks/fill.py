@@ -3,8 +3,6 @@
 Through the API the same objects would take an hour.
 """
 
-from __future__ import annotations
-
 import hashlib
 from base64 import b64encode
 from collections.abc import Callable, Iterable

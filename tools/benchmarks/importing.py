@@ -3,8 +3,6 @@
 This module and what it needs import nothing but the standard library.
 """
 
-from __future__ import annotations
-
 import importlib
 import time
 from collections.abc import Sequence

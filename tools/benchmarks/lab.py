@@ -1,7 +1,5 @@
 """What benchmarks share: their sizes, and one large simulated cluster, made when it is needed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 This is the baseline for chaosd. Called in a child process.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any, TypedDict

@@ -1,7 +1,5 @@
 """A clock that runs in real time but can skip ahead, and a daemon process that runs on it."""
 
-from __future__ import annotations
-
 import argparse
 import mmap
 import sys

@@ -4,8 +4,6 @@ Each has a current ReplicaSet, ten old ones and a disruption budget, and is as h
 server sends it, managedFields included. Nothing of it ever changes: no controller runs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """CPU seconds and memory, of this process and of others. Memory and others need Linux's /proc."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path

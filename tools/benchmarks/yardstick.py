@@ -1,7 +1,5 @@
 """The memory of a Python with the daemon's libraries, for figures that have no baseline."""
 
-from __future__ import annotations
-
 from functools import cache
 from importlib import import_module
 

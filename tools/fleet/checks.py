@@ -1,7 +1,5 @@
 """Judge chaosd by what the cluster saw and the teams did, never by its own records. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

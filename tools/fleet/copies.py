@@ -1,7 +1,5 @@
 """Make a larger fleet from copies of a simulated one. Simulating it would take hours."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection

@@ -4,8 +4,6 @@ Run ``python -m tools.fleet.drains [SEED]``. Each node is really drained, in a c
 cluster. The figures come from that cluster, and not from chaosd's records.
 """
 
-from __future__ import annotations
-
 import multiprocessing
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What the cluster saw happen to pods. Nothing here comes from chaosd's ledger or history."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime

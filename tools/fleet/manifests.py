@@ -1,7 +1,5 @@
 """Put services into the simulated cluster, and release them."""
 
-from __future__ import annotations
-
 from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY, STAYS_IN_SERVICE
 from chaosd.k8s.owner_keys import ACTIONS, CHECK_PATH
 from chaosd.sandbox import scenarios

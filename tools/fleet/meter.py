@@ -3,8 +3,6 @@
 Times are seconds since the kill.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence, Set
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """The services of the simulated company, and what is really wrong with each."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto

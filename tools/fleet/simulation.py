@@ -4,8 +4,6 @@ Schedules, admission, the draw, the kills, the ledger, the history and the repor
 The time between kills is skipped, so there is no leader election, placebo run or nightly scan.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection, Iterable
 from datetime import UTC, datetime, timedelta

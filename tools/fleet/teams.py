@@ -1,7 +1,5 @@
 """What people do: they release, and fix what the report names."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Writes the dashboards in deploy/monitoring, and the chart's copies of them and of the alerts."""
 
-from __future__ import annotations
-
 from tools.monitoring.files import write
 
 write()

@@ -1,7 +1,5 @@
 """Panel builders in this dashboard's style, on top of grafana-foundation-sdk."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType

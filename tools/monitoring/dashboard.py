@@ -1,7 +1,5 @@
 """The two dashboards: their variables, annotations, links and rows."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """The dashboard row for declared etcd clusters: quorum, the impact of kills, and backups."""
 
-from __future__ import annotations
-
 from tools.monitoring.build import (
     BLUE,
     GREY,

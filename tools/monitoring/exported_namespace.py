@@ -5,8 +5,6 @@ Without it, Prometheus puts chaosd's own namespace into ``namespace``, and the w
 Panels are written for ``honor_labels``, and each of their selectors is rewritten here.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

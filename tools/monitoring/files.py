@@ -1,7 +1,5 @@
 """Paths and contents of the generated monitoring files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tools.monitoring.dashboard import render, render_resilience

@@ -5,8 +5,6 @@ started. A row has its kill's own time, and each leader serves it, so these coun
 ``chaosd history``.
 """
 
-from __future__ import annotations
-
 from tools.monitoring.build import Query
 from tools.monitoring.kills import ROW
 from tools.monitoring.promql import IN_STEP, POLICY, VICTIMS, or_zero, selector

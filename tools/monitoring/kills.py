@@ -1,7 +1,5 @@
 """Kills by name: the table of recent kills, and the annotation that marks them."""
 
-from __future__ import annotations
-
 from chaosd.evidence.result import FAILURES, KillResult
 from chaosd.evidence.wording.account import WORDS
 from chaosd.history.kinds import nouns

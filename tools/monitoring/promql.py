@@ -3,8 +3,6 @@
 Selectors still match if a label is missing, because a single Prometheus has no ``cluster``.
 """
 
-from __future__ import annotations
-
 CLUSTER = 'cluster=~"$cluster"'
 POLICY = f'{CLUSTER}, policy=~"$policy"'
 VICTIMS = f'{POLICY}, namespace=~"$namespace"'

@@ -1,7 +1,5 @@
 """The first row of the dashboard Resilience: `chaosd report` for the whole cluster."""
 
-from __future__ import annotations
-
 from grafana_foundation_sdk.builders import stat
 
 from chaosd.evidence.fleet.overview import FIXED_SPAN

@@ -1,7 +1,5 @@
 """The rows of the dashboard Resilience: what kills have shown, as in `chaosd report`."""
 
-from __future__ import annotations
-
 from grafana_foundation_sdk.builders.table import Panel
 
 from chaosd.outputs.metrics.rows import Table

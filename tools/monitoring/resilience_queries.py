@@ -1,7 +1,5 @@
 """The longer queries of the dashboard Resilience."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from tools.monitoring.promql import CLUSTER, aggregate, join, replace, selector

@@ -4,8 +4,6 @@ They count the rows of kills. Unlike a counter, those follow a result that chang
 scrape before a restart.
 """
 
-from __future__ import annotations
-
 from grafana_foundation_sdk.builders import common, timeseries
 from grafana_foundation_sdk.models.common import VisibilityMode
 

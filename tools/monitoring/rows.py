@@ -1,7 +1,5 @@
 """The rows of the dashboard chaosd. To add a panel, write it in its row."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from grafana_foundation_sdk.models.common import BigValueColorMode

@@ -1,7 +1,5 @@
 """Builders of panels that show the labels of series: lists, and plots by week."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The row of the dashboard Resilience that follows the chosen namespaces and owners."""
 
-from __future__ import annotations
-
 from chaosd.evidence.codes import LOSES_DATA
 from chaosd.evidence.fleet.judgement import COMMON_FAILURES
 from chaosd.evidence.fleet.progress import ServiceStatus

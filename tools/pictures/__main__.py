@@ -5,8 +5,6 @@ it again when the page or the dashboard changes. An argument takes only some pic
 ``fleet``, ``page`` (those two) or ``dashboard``.
 """
 
-from __future__ import annotations
-
 import math
 import sys
 import tempfile

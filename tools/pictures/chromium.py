@@ -1,7 +1,5 @@
 """The browser: the Chromium of the system, never one that was downloaded."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Iterator, Mapping

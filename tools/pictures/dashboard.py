@@ -5,8 +5,6 @@ every row as it looks on a good day, during a halt, at night, without etcd's quo
 chaosd, to be looked at after a change.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import shutil

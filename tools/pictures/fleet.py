@@ -1,7 +1,5 @@
 """The page Workloads for the simulated fleet, which has no web server."""
 
-from __future__ import annotations
-
 import shutil
 from importlib.metadata import version
 from pathlib import Path

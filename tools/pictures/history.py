@@ -1,7 +1,5 @@
 """Example owners and earlier kills for the demo, which runs too briefly to fill the matrix."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from datetime import timedelta

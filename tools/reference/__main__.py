@@ -1,7 +1,5 @@
 """Writes the generated pages of docs/ and the chart's generated files."""
 
-from __future__ import annotations
-
 from tools.reference.files import wanted
 
 for path, text in wanted().items():

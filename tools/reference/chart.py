@@ -3,8 +3,6 @@
 A default gives the type, and a comment gives the description. `RULES` adds the rest.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Builds docs/configuration.md from the template beside this file and the model's keys."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Every generated file with its text."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

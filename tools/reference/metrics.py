@@ -1,7 +1,5 @@
 """The reference of all metrics, written from the registry itself (docs/metrics.md)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

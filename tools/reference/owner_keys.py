@@ -1,7 +1,5 @@
 """docs/annotations.md, from the table of the keys that owners write."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from chaosd.k8s.owner_errors import MAX_LOOKALIKES

@@ -1,7 +1,5 @@
 """docs/reasons.md, from the rows of ``Code`` and the template beside this file."""
 
-from __future__ import annotations
-
 import textwrap
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """docs/weaknesses.md, from the table of weaknesses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

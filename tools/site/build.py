@@ -4,8 +4,6 @@ The site has the pages that zensical.toml names, and every file that can be reac
 links, in the same folders as in the repository. So links work on GitHub and on the site alike.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -5,8 +5,6 @@ requests to the old pod. The front door's check then has the effect ``FAILS``, a
 SURVIVED. Each such check says only what it saw, and ``measurement.weigh`` combines them.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from enum import Enum, auto

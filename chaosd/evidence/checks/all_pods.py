@@ -4,8 +4,6 @@ For example, all three pods of a database are crashed at once. If they come back
 It is SURVIVED only if a witness has read its data back.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from msgspec.structs import replace

@@ -6,8 +6,6 @@ and codes, such as ``ServiceCheck(Served.NO, tries=160, failed=9, seconds=1.6)``
 are in ``chaosd.evidence.wording.checks``.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -14,8 +14,6 @@ without restarting. That includes an ambient mesh, but not a sidecar, which bala
 Behind the pod's own proxy, only a witness counts: the proxy goes on reading, so nothing piles up.
 """
 
-from __future__ import annotations
-
 import math
 from functools import cached_property
 

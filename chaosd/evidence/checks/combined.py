@@ -4,8 +4,6 @@ For example, the Service check has passed, but the front door has failed. The re
 failure, and the front door is the ``overruling`` check. ``measurement.weigh`` builds this.
 """
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect

@@ -4,8 +4,6 @@ For example, chaosd blocks a pod's traffic to its database for 30 s. Requests ma
 but must succeed soon afterwards. A cut that dropped no packet tested nothing, and is not measured.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.base import BesideWitness, Check, not_measured

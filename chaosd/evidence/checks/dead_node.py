@@ -5,8 +5,6 @@ frontend goes on accepting connections, but never answers half of their requests
 are proof here, as in a freeze.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.base import BesideWitness

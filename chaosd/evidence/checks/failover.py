@@ -5,8 +5,6 @@ new leader does. For example, with a Lease of 15 s, another pod must hold it wit
 Lease, and some slack.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 

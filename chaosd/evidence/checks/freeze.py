@@ -4,8 +4,6 @@ Each test request makes a new connection, so it soon avoids the frozen pod. A re
 stay on it for good. So a pass at a gRPC port, for example, names open channels as not tested.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from datetime import datetime
 

@@ -5,8 +5,6 @@ passes, while an Ingress answers 502 for 9 s. That fails the kill, unless there 
 that unrelated errors would look the same.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 
 from msgspec.structs import replace

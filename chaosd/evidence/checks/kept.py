@@ -13,8 +13,6 @@ Only a proxy that closes the connection clears it. A gRPC channel gives the same
 weakness, because the suggested settings aren't known to help there.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 
 from msgspec.structs import replace

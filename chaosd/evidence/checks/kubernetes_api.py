@@ -5,8 +5,6 @@ answer. So, for example, a stall of 1 s after the kill of etcd's leader passes, 
 fails. An API server on the victim's own node doesn't count.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 from functools import partial

@@ -5,8 +5,6 @@ example, a database accepts connections even after it has lost its data, and a p
 its application. Such a pass is no proof, and the ``coverage`` names the step that would test more.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 

@@ -4,8 +4,6 @@ For example, the eviction of one pod gets the Service check. The eviction of a l
 outage, so the failover judges it, and the Service check is only reported.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from chaosd.actions import CheckName, facts_of

@@ -4,8 +4,6 @@ A real hang doesn't end. For example, a database's witness tolerates 60 s, and w
 a freeze. It stayed within its limit, but only a longer freeze can show whether it would have.
 """
 
-from __future__ import annotations
-
 from chaosd.config.model import MAX_FREEZE
 from chaosd.evidence.coverage import Blind, BlindSpot
 from chaosd.evidence.steps import Step, StepText

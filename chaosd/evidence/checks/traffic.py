@@ -5,8 +5,6 @@ errors in that minute. The kill is then NOT MEASURED. If the next eviction does 
 is NOT SURVIVED.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Writes the kubectl command that applies a suggested patch from the file ``fix.yaml``."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from typing import Any

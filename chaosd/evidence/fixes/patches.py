@@ -5,8 +5,6 @@ sleep, each in a container of another name. The report then prints one patch, wi
 place of the name. A fix that has no safe patch is a sentence.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping

@@ -4,8 +4,6 @@ For example, a drain lost data in ``db`` and dropped connections in ``web``. The
 each, with that of ``db`` first. A failure with no known cause gets an entry too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec import Struct

@@ -12,8 +12,6 @@ await their retest. If a backend's new setup ends a hang in time, or survives be
 finding leaves the list, but doesn't count as fixed.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.callers import suggest_caller_fix

@@ -11,8 +11,6 @@ A cause names the charts that its services share, or else their largest owner. F
 attributed to each weakness of the same kill that can break a new connection.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 

@@ -5,8 +5,6 @@ example, if a kill of etcd's leader stalled the Kubernetes API for too long, the
 that begins with "Etcd/main needs a fix". A cluster or component that passed gets no line.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec import Struct

@@ -5,8 +5,6 @@ can be ``survived`` for evictions, ``failed`` for crashes and ``untested`` for f
 the report and the metrics share these values. ``ServiceStatus`` is the one status across all kinds.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from enum import StrEnum
 from typing import NamedTuple

@@ -23,8 +23,6 @@ The releases of a custom kind without ReplicaSets are unknown, so any kill that 
 weakness confirms a fix.
 """
 
-from __future__ import annotations
-
 from msgspec import Struct
 from msgspec.structs import replace
 

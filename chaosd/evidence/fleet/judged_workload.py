@@ -8,8 +8,6 @@ therefore needs a fix. Its fields are public JSON.
 parts of it into words.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 

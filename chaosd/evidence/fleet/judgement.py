@@ -11,8 +11,6 @@ For each workload, ``progress`` decides the status and ``tally`` counts the kill
 what the kills of other workloads did to it, and the risks from the nightly scan.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from zoneinfo import ZoneInfo

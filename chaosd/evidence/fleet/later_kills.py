@@ -13,8 +13,6 @@ its fix needs, which ``Finding.is_fixed_in`` decides. The other rules are in thi
 change to one is made in sight of the others.
 """
 
-from __future__ import annotations
-
 from chaosd.evidence.fleet.finding import Finding
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.workload_assessment import WorkloadAssessment

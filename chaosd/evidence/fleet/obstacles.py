@@ -8,8 +8,6 @@ witness)".
 ``Unjudged`` is why a kill gave no verdict, and ``Spared`` why there is no kill at all.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from chaosd.evidence.coverage import Basis, Blind

@@ -8,8 +8,6 @@ getting better.
 Everything here is counted from the workloads' finished entries. It judges no kill.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date, datetime, time, timedelta

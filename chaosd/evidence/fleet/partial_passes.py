@@ -9,8 +9,6 @@ Real clients count as not observed if the last kill of some kind checked none, o
 couldn't judge open gRPC channels.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from enum import StrEnum
 

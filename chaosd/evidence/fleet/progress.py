@@ -17,8 +17,6 @@ A weakness that failed no kill, and disappears within one release, leaves the li
 as fixed. Findings and their fixes expire with the original kill.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import UTC, datetime
 from enum import Enum, StrEnum, auto

@@ -8,8 +8,6 @@ For example, ``RecentAssessments(kills, now)["shop/Deployment/web"]`` gives what
 proved. It is no cache: it lasts for one report or scan.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 

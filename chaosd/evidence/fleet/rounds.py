@@ -8,8 +8,6 @@ weeks." A round of more than 30 days also gets a warning.
 The estimate leaves out halts, holidays and retests.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec import Struct

@@ -12,8 +12,6 @@ missing, and a rollback of chaosd loses them. Missing weeks are rebuilt from the
 they can lack findings, or show services as "no longer known". The plot shows only today's services.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from itertools import groupby, islice

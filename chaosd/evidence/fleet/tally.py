@@ -12,8 +12,6 @@ pod, by its own Service check. One that didn't recover counts only against workl
 failed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 from itertools import islice

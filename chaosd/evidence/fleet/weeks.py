@@ -6,8 +6,6 @@ have 80 kills, of which 3 weren't survived, and 120 failed test requests out of 
 It counts kills. The weeks in ``overview`` count services by their status instead.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field

@@ -12,8 +12,6 @@ waiting at a gRPC port. An inconclusive freeze spares nothing. Backends that wer
 aren't spared, because their callers are unknown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from enum import Enum, auto

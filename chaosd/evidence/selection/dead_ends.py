@@ -21,8 +21,6 @@ A dead end lasts until one of these:
 A fix in a Service or in a proxy's configuration isn't noticed.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from enum import Enum, auto

@@ -9,8 +9,6 @@ a new hook is a new setup, and allows a retest. If the fix may lie in the image,
 Ready too early, one new release gets a retest too.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from zoneinfo import ZoneInfo
 

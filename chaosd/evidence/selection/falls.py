@@ -8,8 +8,6 @@ kills since that change.
 All nodes count as one victim there, but only a node that it fell with is spared.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import takewhile
 from zoneinfo import ZoneInfo

@@ -10,8 +10,6 @@ and another workload that falls with the victim. Each counts for 90 days, or unt
 :mod:`chaosd.evidence.fleet.later_kills` says why.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from functools import cached_property

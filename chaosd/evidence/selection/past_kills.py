@@ -9,8 +9,6 @@ For example, a drain of node n1 that evicts pods of web and api gives three summ
 node, and one for each workload. If web stopped serving, only its summary has a ``failure``.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from datetime import datetime

@@ -11,8 +11,6 @@ enough only if the owner's annotation names the harsher action.
 Dry runs don't count. ``after`` isn't checked again once the kill is recorded in the ledger.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 

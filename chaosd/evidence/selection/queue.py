@@ -22,8 +22,6 @@ the queue. So :mod:`chaosd.kill.attempt` limits how many of them it passes, and 
 random.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from enum import IntEnum

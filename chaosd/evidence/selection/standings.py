@@ -6,8 +6,6 @@ crash. To be sure that both agree, ``after`` has no rule of its own for that: it
 workload's kills, and runs the report's ``Progress`` on them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Sequence
 from hashlib import sha256
 from typing import NamedTuple

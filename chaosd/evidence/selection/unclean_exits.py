@@ -9,8 +9,6 @@ After a new release or setup, it removes the weakness from the report. For the s
 isn't called a fix.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from zoneinfo import ZoneInfo
 

@@ -3,8 +3,6 @@
 For example, "Caller checkout, 3 s to 45 s" is red, because it stayed beyond the limit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.caller_figures import describe_caller, name_caller

@@ -4,8 +4,6 @@ An empty row would look like "nothing failed". So each gap gets a reason, such a
 result yet" while chaosd is still measuring.
 """
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from chaosd.evidence.judged_figures import judge_figures

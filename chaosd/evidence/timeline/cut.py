@@ -4,8 +4,6 @@ For example: "Failed or hung test requests" from 1 s to 31 s, "Cut ended" at abo
 recovered" by 32 s.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.figures import in_seconds

@@ -4,8 +4,6 @@ For example: "Left its Service" by 24 s, and "Freeze ended" at about 45 s. The o
 of the Service check.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.figures import describe_frozen_pod, in_seconds

@@ -4,8 +4,6 @@ For example, a row has the label "Failed test requests", the time "2 s to 11 s",
 page draws as a red bar. Each time is worded only as exactly as it was measured.
 """
 
-from __future__ import annotations
-
 import math
 from datetime import timedelta
 from enum import StrEnum

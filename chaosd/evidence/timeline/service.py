@@ -4,8 +4,6 @@ For example, "Last connection accepted" at 0.1 s and "Left its Service" by 1.5 s
 stopped before traffic had moved away.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.actions import facts_of

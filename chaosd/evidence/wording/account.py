@@ -10,8 +10,6 @@ all print them, so that they can't disagree. For example::
 Nothing else writes a kill's headline. ``intro``, ``cost`` and ``next_step`` word the rest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """Tells a pipeline or a page what a kill has shown so far, and whether that is final."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from msgspec import Struct

@@ -4,8 +4,6 @@ For example: "9 of 160 test connections failed, over 1.6 s. It was Ready again i
 hits many workloads, so this chooses the one that did worst, and names or counts the others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator
 
 from chaosd.actions import facts_of

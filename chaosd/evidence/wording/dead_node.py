@@ -5,8 +5,6 @@ Its worst harm can lie outside the node, and its test has limits. For example:
 after the others were back."
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from chaosd.evidence.assessment import Assessment

@@ -4,8 +4,6 @@ It stores only figures. For example, a record with 9 failed test connections get
 ``notSurvived`` here, and the three lines that people read.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from msgspec import structs

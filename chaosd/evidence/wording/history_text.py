@@ -4,8 +4,6 @@ For example: "chaosd did not touch shop/Deployment/web since 09:00; the nearest 
 at 08:12". If records may be missing, it says only that none is on record.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 from zoneinfo import ZoneInfo

@@ -4,8 +4,6 @@ For example: "a rollout began within 4 s of the kill, so chaosd can't tell what 
 did". An outage that was measured is still reported, without blame.
 """
 
-from __future__ import annotations
-
 import math
 
 from chaosd.evidence.checks.additional import Effect

@@ -3,8 +3,6 @@
 For example: "chaosd evicted this pod as a test."
 """
 
-from __future__ import annotations
-
 from chaosd.actions import facts_of
 from chaosd.history.kinds import TAINT
 from chaosd.history.records import Kill

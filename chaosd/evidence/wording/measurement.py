@@ -4,8 +4,6 @@ A kill's account has room for one clause. Here the same clause gets its outcome 
 "did not keep serving: 198 of 240 test requests to Service web failed, over 20 s".
 """
 
-from __future__ import annotations
-
 from zoneinfo import ZoneInfo
 
 from chaosd.evidence.measurement import Measurement

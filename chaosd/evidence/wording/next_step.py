@@ -4,8 +4,6 @@ After a failure that is a fix, such as "Fix: add a preStop sleep". After a pass,
 tested, and how to test that. Without a result, it is what would give one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from datetime import UTC
 

@@ -4,8 +4,6 @@ Other controllers act during a drain, and a result that hid that would be false.
 "1 pod left the node without chaosd's eviction: shop/mail-7f9c-x2k4p."
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from chaosd.evidence.timeline.rows import whole_seconds

@@ -4,8 +4,6 @@ For example: "shop/Deployment/cart (and 2 more workloads): did not keep serving:
 worst result, and needs no verdict, because the measurements may be stored first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from chaosd.evidence.checks.base import Check

@@ -4,8 +4,6 @@ For example: "moved 14 of 20 pods", and "A full drain would leave shop/Deploymen
 Ready pod."
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.history.records import Kill

@@ -4,8 +4,6 @@ For example: "Not tested: whether it lost data. To test that, run a client that 
 back (a witness)". Only the most important blind spot gets a step.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.assessment import Assessment

@@ -1,7 +1,5 @@
 """Names the other workloads of a node's kill, worst first, within the length of an Event."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from itertools import accumulate
 

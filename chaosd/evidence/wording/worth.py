@@ -4,8 +4,6 @@ For example, "Found nothing to fix" needs a pass without failures. A workload wh
 answered every request is "Good so far, but not a pass yet".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from chaosd.actions import facts_of

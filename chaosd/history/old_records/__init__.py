@@ -12,8 +12,6 @@ nothing.
 Every text in this package is what a release has stored: don't reword it.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Completes what release 0.2.0 stored of a frozen pod's callers."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.ledger.callers import Caller, Protocol

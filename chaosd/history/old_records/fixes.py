@@ -1,7 +1,5 @@
 """Corrects the fixes that earlier releases suggested."""
 
-from __future__ import annotations
-
 import re
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Completes what the first release with a check of load balancers stored of their errors."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.ledger.shown import DoorCause, Shown

@@ -1,7 +1,5 @@
 """Recognizes requests for a health check, where releases up to 0.4.0 stored no code for them."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.ledger.shown import Method, Shown

@@ -1,7 +1,5 @@
 """Works out what really happened to a node, where an earlier release recorded less."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace

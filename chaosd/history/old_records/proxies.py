@@ -1,7 +1,5 @@
 """Completes what release 0.2.0 stored of a pod with several containers."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.ledger.proxied import HitRole

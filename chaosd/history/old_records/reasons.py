@@ -1,7 +1,5 @@
 """Derives codes from the reasons that earlier releases stored only as sentences."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 

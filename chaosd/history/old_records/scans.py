@@ -1,7 +1,5 @@
 """Corrects the findings that an earlier release's nightly scan stored."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

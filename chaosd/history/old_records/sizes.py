@@ -1,7 +1,5 @@
 """Applies the ledger's bounds to records that were stored before there were any."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Completes what releases before 0.3.0 stored of real traffic."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.ledger.shown import Shown

@@ -7,8 +7,6 @@ It reads the victims' namespaces, then those with the opt-in label and, for the 
 scaling, victims of any kill, and pods on a rebooted node are ignored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import datetime, timedelta

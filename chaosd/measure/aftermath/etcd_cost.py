@@ -1,7 +1,5 @@
 """What a kill cost an etcd cluster, added up from samples. Times are seconds of a steady clock."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 from msgspec.structs import replace
 

@@ -6,8 +6,6 @@ The time is unknown if chaosd was down while a label moved, or while the Lease c
 times. It is also unknown if the Lease can't be read, or went to a holder outside the workload.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime, timedelta
 

@@ -3,8 +3,6 @@
 This runs on a thread of its own, so a slow read delays no kill, verdict or undo.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from datetime import datetime, timedelta
 from functools import partial

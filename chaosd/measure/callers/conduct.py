@@ -1,7 +1,5 @@
 """Decide what each caller of a frozen pod did, from the helper's summary. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 from ipaddress import ip_address

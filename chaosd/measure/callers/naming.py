@@ -7,8 +7,6 @@ pod is gone or got its address after the kill began, and one that chaosd may not
 dual-stack cluster, a pod of another namespace can't be found by its second address.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from datetime import datetime

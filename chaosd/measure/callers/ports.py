@@ -1,7 +1,5 @@
 """Work out what the callers of each port of a frozen pod talk to. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """What the freeze helper reports of a pod's sockets. Times are seconds since the pod froze."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 from typing import Annotated
 

@@ -3,8 +3,6 @@
 It needs only the intent and the helper's report, so a new leader can do it too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial

@@ -3,8 +3,6 @@
 ``h2`` is imported only when a port speaks gRPC.
 """
 
-from __future__ import annotations
-
 import ssl
 from contextlib import suppress
 from typing import TYPE_CHECKING

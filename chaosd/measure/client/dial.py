@@ -1,7 +1,5 @@
 """The traffic of the Service check and the shutdown probe: new connections, and single requests."""
 
-from __future__ import annotations
-
 import errno
 import re
 import time
@@ -150,7 +148,7 @@ def _get(
             status = connection.get(
                 request.host, request.path, deadline, proto=request.headers.proto
             )
-        except (BadAnswer, ClosedEarly):
+        except BadAnswer, ClosedEarly:
             return Sample(at, NO_ANSWER)
         body = connection.discard_rest(deadline)
         return judge_answer(at, status, connection.head_so_far, body, request)

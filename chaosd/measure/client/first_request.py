@@ -1,7 +1,5 @@
 """Find out before a kill whether a proxy lets the request for a probe's path through."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from http import HTTPStatus
 

@@ -4,8 +4,6 @@ h11 decides where a body ends and whether the connection stays open. It gets onl
 say so: it rejects sloppy ones that real callers accept, and a long one can cost it seconds of CPU.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from http import HTTPStatus

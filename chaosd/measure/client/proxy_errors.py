@@ -10,8 +10,6 @@ Through a proxy, an answer to the probe's path counts as follows:
 Another 503 may be a stopping pod's own: see :mod:`chaosd.measure.service.readiness_path`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """A connection whose peer can cost no more than a stated time and size."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from collections.abc import Iterator

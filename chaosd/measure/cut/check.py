@@ -8,8 +8,6 @@ requests had a gap of over 5 seconds, or the shutdown probe is off. A program th
 down by itself is only reported.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 

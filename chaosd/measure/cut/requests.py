@@ -4,8 +4,6 @@ A server keeps working on a request that its client has given up. So there is on
 time, at most one a second, and none is given up before the cut is over.
 """
 
-from __future__ import annotations
-
 import math
 from http import HTTPStatus
 from threading import Event

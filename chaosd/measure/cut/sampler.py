@@ -1,7 +1,5 @@
 """Take samples of a pod that is cut off from a dependency. All times are on the boot clock."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from contextlib import suppress

@@ -4,8 +4,6 @@ A dead machine closes no connection. A caller without a timeout waits on such a 
 while its own pods stay Ready. All times are on the boot clock.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from msgspec.structs import replace

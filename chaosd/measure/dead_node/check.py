@@ -9,8 +9,6 @@ every failure counts.
 The node's own condition is no guide: a machine that is back within 50 s is never NotReady.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -5,8 +5,6 @@ the dead pod again, even after kube-proxy has removed that. Linux reuses ports s
 failed two of three healthy workloads.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 import time

@@ -1,7 +1,5 @@
 """Sample a reboot or termination without a drain: the node's workloads, and their callers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

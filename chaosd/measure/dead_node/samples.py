@@ -1,7 +1,5 @@
 """Take samples of a Service that loses pods with a node. All times are on the boot clock."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from msgspec.structs import replace

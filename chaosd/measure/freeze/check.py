@@ -7,8 +7,6 @@ accurate to about 2 seconds, and its last 2 seconds show no failures. Without a 
 fails only if the Service has no pod left. Freezing a sidecar that the requests don't need passes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """How soon a readiness probe notices a frozen container, and a probe that notices sooner."""
 
-from __future__ import annotations
-
 from chaosd.evidence.fixes.patches import with_note, write_container_patch
 from chaosd.k8s.owner_values import is_path
 from chaosd.k8s.patches import Settings

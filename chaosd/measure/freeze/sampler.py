@@ -1,7 +1,5 @@
 """Sample a freeze: the Service check, judged by the policy's tolerance."""
 
-from __future__ import annotations
-
 from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown

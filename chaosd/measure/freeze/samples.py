@@ -1,7 +1,5 @@
 """Take samples of a Service while one of its pods is frozen. All times are on the boot clock."""
 
-from __future__ import annotations
-
 import math
 
 from msgspec.structs import replace

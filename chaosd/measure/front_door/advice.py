@@ -5,8 +5,6 @@ enough, only ``dropsConnections`` is reported. A longer one slows every rollout 
 report never suggests it for a whole chart.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

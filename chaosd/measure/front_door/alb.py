@@ -3,8 +3,6 @@
 Each applies to the backend that its key names. See "Ingress annotations" in that controller's docs.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import TypeVar
@@ -117,5 +115,5 @@ def _decode(text: str, shape: type[_T]) -> _T | None:
         return None
     try:
         return msgspec.json.decode(text.lower(), type=shape)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return None

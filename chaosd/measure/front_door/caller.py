@@ -1,7 +1,5 @@
 """The requests to a front door. Each has its own connection, and no redirect is followed."""
 
-from __future__ import annotations
-
 import re
 import socket
 from collections.abc import Callable

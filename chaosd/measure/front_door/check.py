@@ -4,8 +4,6 @@ Times are seconds since the eviction, and a request has the time at which it was
 the victim gets one request in N, so each limit grows with N.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable, Sequence

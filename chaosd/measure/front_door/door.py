@@ -1,7 +1,5 @@
 """Where the requests of one check go, or why there are none."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import NamedTuple
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """The two ways in: a route that the platform team has listed, and a URL that a person gave."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What an eviction would check at a workload's front door. Nothing is resolved or sent."""
 
-from __future__ import annotations
-
 from chaosd.api_client.api import Api
 from chaosd.kill.measurement_plan import DoorPlan, Subject
 from chaosd.ledger.shown import DoorResult

@@ -3,8 +3,6 @@
 Controllers copy what tenants write into a status, so no address is trusted for being there.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network

@@ -1,7 +1,5 @@
 """Lists the Ingresses and HTTPRoutes of a namespace, or of the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from http import HTTPStatus

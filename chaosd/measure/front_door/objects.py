@@ -1,7 +1,5 @@
 """Ingresses, HTTPRoutes, Gateways and LoadBalancer Services, with the fields that are read."""
 
-from __future__ import annotations
-
 from chaosd.k8s.meta import Object, Record
 from chaosd.measure.service.services import Service, ServiceSpec
 

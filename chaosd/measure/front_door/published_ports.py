@@ -3,8 +3,6 @@
 Traefik's listeners name the ports of its pods, such as 8000, while its address is a Service's.
 """
 
-from __future__ import annotations
-
 from itertools import chain, islice
 
 from msgspec.structs import replace

@@ -3,8 +3,6 @@
 Objects can rule a route out, but can't prove it: each controller has its own order.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Sample an eviction at the Service and, for longer, at the front door."""
 
-from __future__ import annotations
-
 import math
 from contextlib import suppress
 from functools import partial

@@ -3,8 +3,6 @@
 Listing the routes of a cluster can take seconds, which must not cost the Service check a sample.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from threading import Event
 

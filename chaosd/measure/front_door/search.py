@@ -1,7 +1,5 @@
 """Find the front door of a Service in the cluster. It only reads from the API server."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from functools import cache, partial

@@ -3,8 +3,6 @@
 Where objects leave it unclear, NotChecked is raised.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Say beforehand what the test reads of the Kubernetes API can show."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from msgspec.structs import replace

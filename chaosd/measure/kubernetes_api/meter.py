@@ -7,8 +7,6 @@ Such a stall doesn't fail chaosd's liveness probe. If the process dies all the s
 measured.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from functools import partial

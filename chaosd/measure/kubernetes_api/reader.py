@@ -7,8 +7,6 @@ It bypasses :class:`chaosd.api_client.api.Api`, so that it sets no clock, and it
 raise no alert about chaosd's own requests.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from http import HTTPStatus

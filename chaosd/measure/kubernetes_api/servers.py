@@ -5,8 +5,6 @@ It judges the kills of an etcd in which every API server's static pod stores Lea
 with the client ports in etcd's member list.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress

@@ -5,8 +5,6 @@ kill. The upper one counts all time without an answer, and must be short for a p
 that is frozen or cut off neither fails nor passes a cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum, auto
 from typing import NamedTuple

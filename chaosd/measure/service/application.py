@@ -21,8 +21,6 @@ unknown proxy that comes first is taken for the application, if the real one has
 or a sidecar's name.
 """
 
-from __future__ import annotations
-
 from chaosd.k8s.default_container import DEFAULT_CONTAINER
 from chaosd.k8s.programs import EXPORTER_PORTS
 from chaosd.k8s.roles import Role, is_store, names_of, role_of

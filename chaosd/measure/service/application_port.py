@@ -7,8 +7,6 @@ It does so only in the eviction of one pod outside a mesh: once before the kill,
 such 503 on the kept connection.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from chaosd.measure.client.dial import dial

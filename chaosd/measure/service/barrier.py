@@ -6,8 +6,6 @@ The suggested policy admits only chaosd's pods to the checked port, and selects 
 isolated already. Outside the cluster, chaosd looks for its own pod by the chart's label.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any

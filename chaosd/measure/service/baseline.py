@@ -3,8 +3,6 @@
 All times are on the boot clock, except for timeouts, which are real seconds.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from itertools import pairwise

@@ -13,8 +13,6 @@ application is down. Otherwise:
 - Another status from the owner's path leaves any kill not measured.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """What a pod says about how it serves: its containers with their ports, probes and hooks."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Set

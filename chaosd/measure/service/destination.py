@@ -4,8 +4,6 @@ Owners can change a Service, its EndpointSlices and their consent at any time. S
 send lasts only seconds, and each read renews it. All times are on the boot clock.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Take the Service check's baseline without a kill, so that an owner can try a path."""
 
-from __future__ import annotations
-
 from collections import Counter
 from threading import Event
 

@@ -3,8 +3,6 @@
 :mod:`chaosd.evidence.hit` judges the record.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.evidence.limits import STOP_LIMIT

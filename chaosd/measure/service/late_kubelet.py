@@ -4,8 +4,6 @@ A crashed pod gets requests until its kubelet reports the exit. That usually tak
 but several on a busy node, and nothing in the workload can shorten it.
 """
 
-from __future__ import annotations
-
 import math
 
 from msgspec.structs import replace

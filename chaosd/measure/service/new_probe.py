@@ -1,7 +1,5 @@
 """What a suggested probe may assume. One that never passes keeps every new pod unready. Pure."""
 
-from __future__ import annotations
-
 from chaosd.k8s.patches import Settings
 from chaosd.measure.service.containers import Container, ProbeHeaders, ServingPod
 from chaosd.measure.service.routes import Request

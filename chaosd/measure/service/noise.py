@@ -5,8 +5,6 @@ a request that hangs can be noise: a refused connection or a proxy's error alway
 ``evidence/noise_rule.py`` judges the figures.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple

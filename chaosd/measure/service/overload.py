@@ -10,8 +10,6 @@ recovery. It also does in a drain, which may have taken a dependency, and if cha
 accepts every connection.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 

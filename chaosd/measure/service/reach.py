@@ -8,8 +8,6 @@ If crashes and freezes hit the proxy, nothing tests the request. If chaosd is in
 ask the victim. Behind nginx, a crash that fails few requests is then RECOVERED.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise, takewhile
 

@@ -12,8 +12,6 @@ So until the evicted pod has ended, each such 503 counts by who sent it:
 Only the paths of ``httpGet`` probes are known.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """The ports to which an Ingress or an HTTPRoute sends users."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec import Struct

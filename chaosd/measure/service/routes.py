@@ -8,8 +8,6 @@ Many applications refuse an unknown ``Host``, or redirect to HTTPS. So the ``Hos
 slow path. No other header of a probe is sent, and none to a front door.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Sequence
 

@@ -5,8 +5,6 @@ A second, plain Service answers every test request while those callers get nothi
 looks at all Services that lead to the pod, whichever one it calls.
 """
 
-from __future__ import annotations
-
 from chaosd.k8s.balancers import has_balancer
 from chaosd.k8s.pods import Pod
 from chaosd.measure.service.services import Service

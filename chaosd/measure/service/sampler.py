@@ -1,7 +1,5 @@
 """Sample a kill that takes pods away: each Service, and the victim of a single eviction."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

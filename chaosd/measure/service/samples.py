@@ -1,7 +1,5 @@
 """Take samples of one workload's Service during a kill. All times are on the boot clock."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """Services and their EndpointSlices, with the fields that the Service check reads."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec import field

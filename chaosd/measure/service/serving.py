@@ -14,8 +14,6 @@ operators come last, though the probe is often there. The owner's path needs HTT
 port whose route matches it best.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 

@@ -3,8 +3,6 @@
 The checks, ``chaosd explain`` and the advice all read this from ``Serving.shape``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec import Struct

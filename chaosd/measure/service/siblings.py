@@ -3,8 +3,6 @@
 They get a share of the check's traffic, so each has to accept it. Their failures accuse nobody.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 
 from chaosd.api_client.api import Api

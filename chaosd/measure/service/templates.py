@@ -5,8 +5,6 @@ probe, and a pod whose template has a copy of such a probe never gets Ready.
 https://istio.io/latest/docs/ops/configuration/mesh/app-health-check/
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Finds the containers that run a worker's jobs. Pure."""
 
-from __future__ import annotations
-
 from chaosd.k8s.roles import Role, is_store, role_of
 from chaosd.k8s.workers import find_job_runner
 from chaosd.ledger.worker import Worker

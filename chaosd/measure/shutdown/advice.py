@@ -1,7 +1,5 @@
 """Fit the usual fixes to a pod. A patch for a plain pod can harm one that has a hook or data."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import (

@@ -4,8 +4,6 @@
 snapshots of their Service's EndpointSlices. Nothing here waits or does I/O.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Keep a connection to a pod while a container behind its Service's port is crashed."""
 
-from __future__ import annotations
-
 import math
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Read when and how an evicted pod ended. All times are on the boot clock."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from contextlib import suppress

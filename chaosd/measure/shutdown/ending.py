@@ -1,7 +1,5 @@
 """How an evicted pod ended: by itself, or killed at the end of its grace period."""
 
-from __future__ import annotations
-
 import math
 import re
 

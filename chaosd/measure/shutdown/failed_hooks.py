@@ -3,8 +3,6 @@
 If an image lacks a hook's command, the kubelet only writes an Event, and sends SIGTERM at once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Keep a gRPC connection to the victim, to see whether GOAWAY comes before it is closed."""
 
-from __future__ import annotations
-
 import math
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """What the checks that hold a connection to the victim have in common."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from threading import Event

@@ -1,7 +1,5 @@
 """Choose what chaosd holds open on a victim while it stops: slow requests, or a gRPC connection."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from chaosd.api_client.clock import ServerClock

@@ -4,8 +4,6 @@
 Nothing here waits or does I/O. All times are on the boot clock.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

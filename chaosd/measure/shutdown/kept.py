@@ -3,8 +3,6 @@
 Every answer other than a 2xx is kept, whoever sent it. ``evidence/checks/kept.py`` judges them.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from http import HTTPStatus

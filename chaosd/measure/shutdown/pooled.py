@@ -8,8 +8,6 @@ Without a known proxy, the caller also hangs up this *kept connection* once the 
 port and still serves, so that it doesn't keep the application from exiting.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import suppress

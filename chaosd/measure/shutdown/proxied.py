@@ -13,8 +13,6 @@ gRPC calls use new connections, so they show only the first 2 seconds. They rule
 ``stopsBeforeProxy`` only if the hooks do nothing but sleep.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from itertools import chain, dropwhile, takewhile

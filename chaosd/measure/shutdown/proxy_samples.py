@@ -1,7 +1,5 @@
 """Take and evaluate the samples on kept connections. All times are on the boot clock."""
 
-from __future__ import annotations
-
 import math
 
 from msgspec.structs import replace

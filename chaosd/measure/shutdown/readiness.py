@@ -1,7 +1,5 @@
 """Suggest a probe for a pod that is Ready before it serves. Pure."""
 
-from __future__ import annotations
-
 from chaosd.evidence.fixes.patches import with_note, write_container_patch
 from chaosd.k8s.patches import Settings
 from chaosd.k8s.probe_timing import ProbeTiming

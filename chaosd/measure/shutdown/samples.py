@@ -4,8 +4,6 @@ The successor gets the owner's path only once it is Ready, because an earlier re
 up. If a request then hangs for 2 seconds while the other pods answer, that is ``readyTooEarly``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from contextlib import suppress

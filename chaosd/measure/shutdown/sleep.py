@@ -14,8 +14,6 @@ sidecar, and a container that fails its startup probe.
 The patch lists containers in the template's order, so that ``kubectl patch`` keeps that order.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from chaosd.evidence.fixes.patches import with_note, write_patch

@@ -5,8 +5,6 @@ the pod first doesn't refuse with a 4xx. A 404 for ``/`` is fine. The workload p
 was in flight when the pod began to refuse or close connections, and then succeeded.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import closing

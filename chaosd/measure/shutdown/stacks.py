@@ -1,7 +1,5 @@
 """Advice for stacks in which a handler of SIGTERM is not enough. ``tools/advice`` tries it."""
 
-from __future__ import annotations
-
 import re
 
 from chaosd.measure.service.containers import ServingPod

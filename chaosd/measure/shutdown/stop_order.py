@@ -4,8 +4,6 @@ Equal sleeps lose least. A proxy that sleeps longer answers with errors meanwhil
 sleeps less cuts the same requests in flight.
 """
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from chaosd.evidence.fixes.patches import with_note

@@ -4,8 +4,6 @@ No exit code is read in a drain, or in the eviction of a leader or of several po
 pod that is still stopping when the measurement ends, or whose grace period the policy shortens.
 """
 
-from __future__ import annotations
-
 import math
 import re
 

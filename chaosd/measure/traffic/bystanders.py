@@ -4,8 +4,6 @@ A caller can fail while it stays Ready. So another workload's requests are count
 pods and a Service of its own. Errors that began before the kill, or after a later one, are ignored.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, suppress

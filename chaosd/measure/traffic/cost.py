@@ -1,7 +1,5 @@
 """For how long a kill costs even a sound workload its requests. Nothing here waits."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import timedelta
 

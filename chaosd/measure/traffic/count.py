@@ -4,8 +4,6 @@ Gateways and meshes count requests, and Prometheus stores the counts. Only these
 got. :mod:`chaosd.evidence.traffic_rule` says what the figures mean.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from itertools import accumulate

@@ -1,7 +1,5 @@
 """What a workload's earlier kills mean for the traffic of this one. Nothing here waits."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from datetime import timedelta
 

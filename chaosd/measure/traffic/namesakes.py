@@ -5,8 +5,6 @@ Traefik joins a namespace, a Service and a port by hyphens, so ``shop-web-api-80
 several Services. Only the cluster's objects tell. The other sources name a Service exactly.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain, islice
 from typing import TypeVar

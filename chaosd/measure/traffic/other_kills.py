@@ -8,8 +8,6 @@ the errors in doubt. A workload of another namespace is only a *suspect*. It is 
 harm comes without it, so that one tenant's kills don't hide the faults of all others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

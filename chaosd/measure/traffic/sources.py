@@ -1,7 +1,5 @@
 """The gateways and meshes that count requests, and how each names a Service and an error."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import accumulate

@@ -1,7 +1,5 @@
 """Ask Prometheus how the request counters of a Service grew, from step to step."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

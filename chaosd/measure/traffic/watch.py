@@ -5,8 +5,6 @@ are due, and all outputs wait for them, unless the kill has already failed. If n
 Service, that wait ends at once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from functools import partial

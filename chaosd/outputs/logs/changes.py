@@ -1,7 +1,5 @@
 """The parts of log lines that are written when something changes."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping
 from typing import Any, NamedTuple
 

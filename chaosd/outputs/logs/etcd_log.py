@@ -1,7 +1,5 @@
 """Log lines about the declared etcd clusters, one for each change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

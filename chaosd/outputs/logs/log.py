@@ -3,8 +3,6 @@
 A line that keeps repeating is written once, and then once a minute with a count.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import re

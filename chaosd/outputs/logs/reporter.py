@@ -1,7 +1,5 @@
 """Report what chaosd does, as log lines and in its counters."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import Any

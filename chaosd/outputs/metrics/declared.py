@@ -1,7 +1,5 @@
 """How a metric is declared, and how a gauge gets its series."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 

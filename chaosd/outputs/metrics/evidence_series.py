@@ -4,8 +4,6 @@ They are gauges over the history, not counters. So they survive a restart, have 
 workload too, and reach further back than Prometheus keeps samples.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import date

@@ -4,8 +4,6 @@ Prometheus's ``increase`` misses the first event of a series that is born at 1. 
 create namespaces, so the number of such series has a cap.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from threading import Lock
 

@@ -1,7 +1,5 @@
 """Encode metrics for a scrape. Thousands of series take long, so what stays the same is kept."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from prometheus_client.exposition import choose_encoder

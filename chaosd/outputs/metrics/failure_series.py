@@ -4,8 +4,6 @@ Alertmanager notifies again if a label changes. So a series appears only once it
 and each leader gives it the same labels.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from datetime import datetime, timedelta
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 They are read from the ledger, so a restart or a new leader gives the same series.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 from enum import StrEnum

@@ -9,8 +9,6 @@ are capped, in the modules ``*_series``. Names end in a base unit, as
 https://prometheus.io/docs/practices/naming/ recommends.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter as Tally
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

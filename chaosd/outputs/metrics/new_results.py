@@ -1,7 +1,5 @@
 """Find the results that the leader has yet to count, by comparing the ledgers that it reads."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from chaosd.evidence.assessment import assess

@@ -1,7 +1,5 @@
 """The gauges of the report by cause. Their counts include every service, whatever the caps."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import timedelta
 

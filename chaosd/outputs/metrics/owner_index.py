@@ -1,7 +1,5 @@
 """The owner of each workload, which the daemon keeps for the labels of its kills."""
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Gauges whose series are the rows of a table, such as one for each kill. Each table has a cap."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from enum import StrEnum
 

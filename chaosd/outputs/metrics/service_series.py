@@ -4,8 +4,6 @@ A service has one series, with its results as labels. As values they take five s
 of failure. The labels change only when the service does, or is killed.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """When the windows of policies are open, over a range of time."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from itertools import islice
 

@@ -1,7 +1,5 @@
 """The time axis of a kill's picture."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from datetime import timedelta

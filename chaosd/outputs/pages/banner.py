@@ -1,7 +1,5 @@
 """The first line of the status: whether anything can be killed now."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from chaosd.outputs.status import PolicyNow, State, Status

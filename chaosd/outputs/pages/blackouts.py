@@ -1,7 +1,5 @@
 """The deny windows of policies, with their names and hours, for the calendar."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from datetime import UTC, date, datetime, time, timedelta

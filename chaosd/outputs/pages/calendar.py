@@ -1,7 +1,5 @@
 """The calendar page's data: for each day, its open time and its past and planned kills."""
 
-from __future__ import annotations
-
 from calendar import Calendar
 from collections import Counter
 from collections.abc import Iterable, Sequence

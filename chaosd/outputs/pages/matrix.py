@@ -1,7 +1,5 @@
 """Lays out the evidence as a matrix: a row for each workload, a column for each kind of failure."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """The planned kills that can still happen. The plan itself knows nothing of halts."""
 
-from __future__ import annotations
-
 from chaosd.kill.forecast import Forecast, PlannedKill
 from chaosd.outputs.status import Status
 

@@ -1,7 +1,5 @@
 """What became of each workload on a node that chaosd drained, rebooted or terminated."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec import Struct

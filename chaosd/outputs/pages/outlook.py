@@ -1,7 +1,5 @@
 """What a configuration will do to a cluster, in plain words, before anything starts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Render the templates as HTML or plain text, and define the filters that they use."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """The last day by workload, for the first screen: who was killed, is it back, what to fix."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
 

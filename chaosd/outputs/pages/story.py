@@ -1,7 +1,5 @@
 """One kill, for its own page: its account, what to fix, and its timeline."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from msgspec import Struct

@@ -4,8 +4,6 @@
 else writes it. A template is compiled as usual if its bytecode is missing or out of date.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import jinja2

@@ -4,8 +4,6 @@ Times are seconds since chaosd began the kill. Nothing here estimates one: a row
 recorded has no marks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Lays out the plot of services by status and week, as stacked bars. Positions are in percent."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from datetime import date

@@ -3,8 +3,6 @@
 It is derived from budgets, pods and nodes. Nothing is evicted, not even as a dry run.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 It follows kubectl's ``pkg/drain/filters.go`` and the API server's ``eviction.go``.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from datetime import datetime, timedelta
 from sys import intern

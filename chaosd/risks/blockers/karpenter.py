@@ -3,8 +3,6 @@
 https://karpenter.sh/docs/concepts/disruption/#pod-level-controls
 """
 
-from __future__ import annotations
-
 import re
 from datetime import timedelta
 

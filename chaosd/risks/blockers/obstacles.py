@@ -1,7 +1,5 @@
 """Explains each obstacle to a drain: whom it stops, for how long, and what to do about it."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import NamedTuple
 

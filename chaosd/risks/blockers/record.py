@@ -1,7 +1,5 @@
 """A blocker as the nightly scan stores it. Reading one needs none of the rules."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from msgspec import Struct

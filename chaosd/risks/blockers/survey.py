@@ -1,7 +1,5 @@
 """List the pods and budgets that could block a drain. Nothing is evicted, not even as a dry run."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice

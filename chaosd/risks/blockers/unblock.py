@@ -3,8 +3,6 @@
 They come from the rules of ``risks``, so the advice of both commands can be followed together.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime
 

@@ -4,8 +4,6 @@ The items of a List are handed out one by one, so a long List needs no more memo
 The sources are k8s.io/apimachinery/pkg/util/yaml and go.yaml.in/yaml/v2.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os
@@ -177,7 +175,7 @@ def _split_json(part: Part) -> list[Part]:
     """Split a stream of JSON values, as ``jq`` prints it. Raises Unreadable."""
     try:
         msgspec.json.decode(part.text, type=msgspec.Raw)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         pass
     else:
         return [part]

@@ -4,8 +4,6 @@ Folders such as ``deployments`` and ``services`` are one cluster. Two things tel
 apart: a name such as ``staging``, and two definitions of the same object.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter

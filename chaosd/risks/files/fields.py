@@ -1,7 +1,5 @@
 """Finds the lines of the fields that cause findings. Only SARIF needs them, so files are reread."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator
 from contextlib import suppress

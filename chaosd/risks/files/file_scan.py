@@ -1,7 +1,5 @@
 """Judges what was read from files, one environment at a time."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Turns the text of a file into the objects that the rules know."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter

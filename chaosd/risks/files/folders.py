@@ -1,7 +1,5 @@
 """Finds the manifests, charts and kustomizations in files and folders, and reads them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The file ``kustomization.yaml``, with the keys that affect what the rules read."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

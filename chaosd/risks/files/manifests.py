@@ -1,7 +1,5 @@
 """Judges the manifests of one environment."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import NamedTuple

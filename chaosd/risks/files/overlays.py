@@ -7,8 +7,6 @@ It applies ``namespace``, ``namePrefix``, ``nameSuffix``, labels, annotations, `
 ``images`` and patches.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

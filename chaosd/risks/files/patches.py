@@ -1,7 +1,5 @@
 """The two kinds of patches that kustomize applies, for the fields that the rules read."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from typing import Any
 

@@ -6,8 +6,6 @@ kustomization or chart. Any other budget, or a remote resource with ``pdb`` or `
 name, may cover its namespace if it names one, and otherwise everything.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

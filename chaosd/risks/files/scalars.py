@@ -3,8 +3,6 @@
 The source is resolve.go in go.yaml.in/yaml/v2.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

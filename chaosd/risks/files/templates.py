@@ -1,7 +1,5 @@
 """Helm charts and other templates. They aren't rendered, but their text shows what they hold."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterable

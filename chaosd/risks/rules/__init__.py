@@ -4,8 +4,6 @@ Anything that no kill could prove is left to linters, and there are at most twel
 incident in a rule's docstring is a real outage that this risk caused.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime
 from typing import NamedTuple

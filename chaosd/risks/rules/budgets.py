@@ -3,8 +3,6 @@
 The arithmetic is that of k8s.io/kubernetes/pkg/controller/disruption.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """The rule about images that can't be pulled any more."""
 
-from __future__ import annotations
-
 from chaosd.risks.advice import Advice
 from chaosd.risks.pod_template import NEVER_PULL
 from chaosd.risks.rules.subject import Subject

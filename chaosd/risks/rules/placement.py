@@ -1,7 +1,5 @@
 """Rules about where pods run, and where their replacements could."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from copy import deepcopy
 from typing import Any

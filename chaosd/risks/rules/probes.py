@@ -1,7 +1,5 @@
 """Rules about readiness and liveness probes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 

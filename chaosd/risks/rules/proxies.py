@@ -1,7 +1,5 @@
 """Find the proxy that would pass a TCP probe while the application is dead."""
 
-from __future__ import annotations
-
 import msgspec
 from msgspec.structs import replace
 

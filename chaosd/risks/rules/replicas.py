@@ -1,7 +1,5 @@
 """Rules about how many pods serve a Service, and whether a budget keeps some of them up."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import count
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """What a rule is given: one workload, and the advice that the scan has given so far."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """The rule about admission webhooks that can stop the whole cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """What a pod demands of its node. Preferences are left out, because they never keep it Pending."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec import Struct

@@ -3,8 +3,6 @@
 It counts etcd's static pods. Without any, it assumes one member per etcd or control plane node.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

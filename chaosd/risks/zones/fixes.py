@@ -5,8 +5,6 @@ every pod then fits, and never for a single pod that may keep data: one with a c
 or the image of a data store. A single pod, or pods with a ``hostPath``, get no new spread.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import structs

@@ -1,7 +1,5 @@
 """The findings for each zone, and what the forecast can't know."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain

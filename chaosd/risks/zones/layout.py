@@ -1,7 +1,5 @@
 """Where the pods of a cluster run. Pods that are alike share one record, to save memory."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Mapping
 from enum import Enum, auto

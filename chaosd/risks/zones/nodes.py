@@ -1,7 +1,5 @@
 """The nodes of a cluster, with their zones, addresses and free resources."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from sys import intern
 

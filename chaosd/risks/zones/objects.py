@@ -1,7 +1,5 @@
 """Kubernetes objects with the fields that decide where the scheduler puts a pod."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec import field

@@ -8,8 +8,6 @@ By default, the pods are evicted after five minutes. The filters include a sprea
 ``minDomains``, ``matchLabelKeys``, ``nodeAffinityPolicy`` and ``nodeTaintsPolicy``.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Counts of pods by topology domain, which are kept up to date while replacements are placed."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Why the control plane can't spare an instance of a component now. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 

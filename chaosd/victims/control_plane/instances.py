@@ -1,7 +1,5 @@
 """Find the static pods of the control plane, and the nodes that run them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Whether a component of the control plane has recovered from a crash. Pure."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from chaosd.k8s.leases import Lease

@@ -1,7 +1,5 @@
 """Components of the control plane as victims: choose one instance, and crash it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 from functools import cached_property

@@ -1,7 +1,5 @@
 """What ``chaosd check`` says about the declared etcd clusters, from the configuration alone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.config.model import NO_NODE, Action, Configuration, EtcdCluster

@@ -4,8 +4,6 @@ A member gives a token for a user name and a password, and the token goes with e
 https://etcd.io/docs/v3.6/dev-guide/api_grpc_gateway/#authentication
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TypeVar
 

@@ -1,7 +1,5 @@
 """The gate that spares etcd members while their cluster's backups aren't good enough."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Are an etcd cluster's backups good enough to take a member down? Nothing here asks anybody."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 

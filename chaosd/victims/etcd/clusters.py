@@ -1,7 +1,5 @@
 """Read the health of declared etcd clusters, and guard their quorum and their data."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta

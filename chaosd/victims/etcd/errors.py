@@ -1,7 +1,5 @@
 """What an error from etcd's JSON gateway means: whether the request may have taken effect."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import msgspec

@@ -3,8 +3,6 @@
 https://etcd.io/docs/v3.6/dev-guide/api_grpc_gateway/
 """
 
-from __future__ import annotations
-
 from typing import TypeVar
 
 import msgspec

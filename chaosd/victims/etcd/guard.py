@@ -1,7 +1,5 @@
 """How etcd answers at each stage of a kill, given which members an impact takes down."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from datetime import datetime
 

@@ -3,8 +3,6 @@
 The guard, recovery, metrics and status all use this one result.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import datetime

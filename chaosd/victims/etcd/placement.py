@@ -1,7 +1,5 @@
 """Where the members of a declared cluster run: on which node, and in which pod. Sends nothing."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress

@@ -5,8 +5,6 @@ is a multiple of 512 bytes, by which etcdutl tells that a hash follows.
 (etcd: server/etcdserver/api/v3rpc/maintenance.go, client/v3/snapshot/v3_snapshot.go)
 """
 
-from __future__ import annotations
-
 import hashlib
 
 import msgspec

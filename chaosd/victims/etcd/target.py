@@ -1,7 +1,5 @@
 """etcd members as victims: choose one, and kill it or make it transfer leadership."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
 

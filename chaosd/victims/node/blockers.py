@@ -5,8 +5,6 @@ before the first is evicted.
 https://kubernetes.io/docs/tasks/administer-cluster/safely-drain-node/
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 

@@ -6,8 +6,6 @@ ports, GPUs, pending pods and autoscalers. :mod:`chaosd.victims.node.destination
 on volumes and on other pods.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import islice
 

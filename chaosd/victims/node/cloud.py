@@ -6,8 +6,6 @@ The request is sent once. A process that hangs just before it, for longer than
 To add a cloud, write a class like :class:`Ec2`, and change the code that uses it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -5,8 +5,6 @@ anti-affinity and its topology spread. It ignores affinity to other pods, the an
 others against it, pods in other namespaces, host ports and GPUs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import cached_property, partial
 

@@ -11,8 +11,6 @@ a drain that is under way.
 chaosd doesn't pin the node against autoscalers, because that only postpones what they do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """Examine one node that was drawn: all that forbids its drain, and what the drain would hit."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import cached_property
 

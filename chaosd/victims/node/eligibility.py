@@ -1,7 +1,5 @@
 """Why a node is spared: its own state, and what its pool and zone would have left. Pure."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from datetime import datetime

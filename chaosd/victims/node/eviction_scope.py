@@ -1,7 +1,5 @@
 """The policy for pods by which a partial drain judges each pod. Pure."""
 
-from __future__ import annotations
-
 import dataclasses
 from datetime import timedelta
 

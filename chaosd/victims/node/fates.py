@@ -1,7 +1,5 @@
 """Note the pods of a node, and watch what becomes of them, whoever takes them away."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import datetime
 

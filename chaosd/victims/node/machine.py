@@ -1,7 +1,5 @@
 """Whether an action is to reboot or terminate a node's machine, and whether it has."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """How long a taint must stay if the ledger is lost, as its mark on the node records it."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from chaosd.config.model import Action

@@ -8,8 +8,6 @@ other pods, and whether another node accepts the pod (:mod:`chaosd.victims.pod.r
 Both checks are estimates, so a replacement may come back to the same node.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from functools import cached_property

@@ -4,8 +4,6 @@ This leaves out Jobs, custom kinds whose spec has no count of pods, and workload
 a pod Ready. A DaemonSet loses its pod only with the machine.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 
 from chaosd.k8s.budgets import Budget

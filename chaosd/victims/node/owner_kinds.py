@@ -1,7 +1,5 @@
 """Find the custom kinds that own pods on selected nodes, whose vetoes a full drain must read."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime

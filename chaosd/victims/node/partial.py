@@ -1,7 +1,5 @@
 """Examine one node for a partial drain. :mod:`chaosd.victims.node.moves` chooses its pods."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 

@@ -9,8 +9,6 @@ chaosd is acting on it. For the quorum, so is one whose ``EtcdIsVoter`` conditio
 no vote. A member can outlive its Node, which only a declared cluster shows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 
 from chaosd.k8s.nodes import Node

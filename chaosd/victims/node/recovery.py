@@ -5,8 +5,6 @@ Its workloads are judged all the same. One that wasn't seen again after its rebo
 removed because it stayed down, so it is judged like a terminated one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from datetime import datetime, timedelta
 

@@ -11,8 +11,6 @@ during the switchover. The other is that of a database that switched over, while
 node never did.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Choose nodes as victims, take them out of service, and return them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from datetime import datetime, timedelta
 
@@ -181,7 +179,7 @@ class NodeTarget(Target):
             return Undone(done=False, detail=hold)
         try:
             self._reads.untaint(node, intent.id)  # and the mark of a fence, if one is left
-        except (Conflict, NotFound):
+        except Conflict, NotFound:
             return Undone(done=False, detail=f"node {undo.node} changed meanwhile: tried again")
         if not has_taint:
             state = "carries no taint of this intent"

@@ -1,7 +1,5 @@
 """What witnesses add to a drain: it waits for them as for budgets, and evicts them last."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """The actions against pods. One that isn't listed both here and in ``ACTIONS`` sends nothing."""
 
-from __future__ import annotations
-
 from chaosd.actions import ACTIONS
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.config.model import Action

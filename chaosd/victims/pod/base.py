@@ -1,7 +1,5 @@
 """What each action against pods has to provide. :mod:`chaosd.victims.pod.actions` lists them."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The action ``crash``: a helper pod kills the main process of one container."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from chaosd.ledger.ledger import Intent, Step, StepAction

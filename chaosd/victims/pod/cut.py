@@ -4,8 +4,6 @@ Creating the helper pod is the step's single request. The kernel ends the cut wh
 or the hold is over: see :mod:`chaosd.victims.pod.cut_end`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 from typing import Any

@@ -3,8 +3,6 @@
 The kernel ends it, so the end of the helper is a proof, however that came about. So is the time.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import datetime, timedelta
 

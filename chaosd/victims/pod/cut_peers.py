@@ -1,7 +1,5 @@
 """Find the addresses and ports at which a pod reaches a dependency."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from ipaddress import ip_address

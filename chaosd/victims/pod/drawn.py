@@ -1,7 +1,5 @@
 """A drawn workload with its pods, and the reasons against each of them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from chaosd.actions import ActionFacts

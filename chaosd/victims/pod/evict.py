@@ -3,8 +3,6 @@
 Drains and etcd kills send the same requests, so those are in :mod:`chaosd.victims.pod.eviction`.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from msgspec.structs import replace

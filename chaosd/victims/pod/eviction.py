@@ -4,8 +4,6 @@ The action ``evict`` is in :mod:`chaosd.victims.pod.evict`. Nodes and etcd use t
 and their steps that need a helper pod are passed on to :mod:`chaosd.victims.helper`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from typing import TypeVar
@@ -271,7 +269,7 @@ def fence_victim(
         return fence(victim, f"intent {intent.id}, step {step.number}")
     except NotFound:
         return None
-    except (Conflict, Invalid):
+    except Conflict, Invalid:
         current = read()
         if current is not None and current.uid == victim.uid:
             raise

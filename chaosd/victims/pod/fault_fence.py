@@ -1,7 +1,5 @@
 """Find out whether the helper of a freeze or a cut has begun its fault."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import datetime
 

@@ -4,8 +4,6 @@ Creating the helper pod is the step's single request. The step counts as a kill 
 are seen to have been stopped. Ending the freeze is its undo: see :mod:`chaosd.victims.pod.thaw`.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from chaosd.api_client.cluster import ClusterClient

@@ -5,8 +5,6 @@ deleted. A thaw helper only resumes, which is always safe. ``chaosd.helper`` has
 The helper of a cut is made like the first one, and reports like it.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The checks that go on while a fault lasts inside a pod, whichever action caused it."""
 
-from __future__ import annotations
-
 import dataclasses
 from datetime import timedelta
 

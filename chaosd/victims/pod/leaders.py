@@ -5,8 +5,6 @@ followed by ``_`` and any text, by ``-`` and a UUID, or by cert-manager's suffix
 leader no pod has a known role, so followers are spared too.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Check a pod again: before its step is sent, while its helper is pending, and during a fault."""
 
-from __future__ import annotations
-
 from chaosd.actions import action_of_step, facts_of_step
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.k8s.meta import WorkloadKey

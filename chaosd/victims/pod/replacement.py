@@ -4,8 +4,6 @@ A pod is spared only if chaosd has seen that none could. An attempt may examine 
 reads for each are bounded. Beyond the bounds, the replacement is taken to find a node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 

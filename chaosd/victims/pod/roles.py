@@ -1,7 +1,5 @@
 """Choose pods by their role (``member``), and check the role again right before the kill."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import Struct

@@ -6,8 +6,6 @@ want pods. CronJobs and their Jobs aren't checked. An etcd policy notices rollou
 StatefulSets, Deployments and DaemonSets.
 """
 
-from __future__ import annotations
-
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.workloads import Workload

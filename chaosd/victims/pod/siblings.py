@@ -11,8 +11,6 @@ unhealthy, is in its cooldown or has lost writes. If there are too many to read,
 ``member`` spares them, and for other policies none serves in another's place.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import cached_property
 from itertools import islice

@@ -1,7 +1,5 @@
 """Stop the helper pods that no intent owns, because the ledger that knew them was lost."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from datetime import datetime, timedelta
 

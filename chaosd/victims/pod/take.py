@@ -9,8 +9,6 @@ scaled or changed. A ``take`` also stops if another pod goes down, unless it tak
 pods that went count in the result and in the limits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
 from itertools import islice

@@ -1,7 +1,5 @@
 """Choose pods as victims."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from datetime import datetime
 

@@ -12,8 +12,6 @@ The last resort is to evict the pod. It is skipped if the first helper was never
 was still alive when chaosd deleted it, because the pod may then not be frozen at all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta

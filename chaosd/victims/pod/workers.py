@@ -4,8 +4,6 @@ This goes by the selectors of Services, so it needs no permission beyond that fo
 doubt, a workload is a worker.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Container, Iterator, Sequence
 
 from chaosd.api_client.cluster import ClusterClient

@@ -1,7 +1,5 @@
 """Ask the witnesses of a victim before it is reserved. Attempts and explanations share this."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Which workloads have a witness that must be asked, and what their owners allow. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from msgspec import Struct

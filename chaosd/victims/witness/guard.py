@@ -1,7 +1,5 @@
 """The witness as a guard: what it says against a victim, a step, and going on."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Find the pod that is a workload's witness. Both must say so, and be in one namespace."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 from itertools import chain
 

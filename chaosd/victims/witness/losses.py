@@ -4,8 +4,6 @@
 rise after the very first reading spares the workload.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 from functools import partial

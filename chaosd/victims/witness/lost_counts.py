@@ -4,8 +4,6 @@ Until a kill has its first result, its tally counts the losses. From then until 
 a rise revises that result. At any other time it spares the workload, and blames no kill. Pure.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """Ask many witnesses whether they answer at all, apart from any kill."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime

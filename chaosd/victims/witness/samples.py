@@ -1,7 +1,5 @@
 """One reading of a witness, and whether it allows a kill. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from datetime import datetime, timedelta
 from typing import Protocol

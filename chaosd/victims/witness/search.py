@@ -3,8 +3,6 @@
 Operators rewrite StatefulSets, and remove the annotations that aren't theirs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from chaosd.api_client.cluster import ClusterClient

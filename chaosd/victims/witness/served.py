@@ -1,7 +1,5 @@
 """The workload that a witness's pod names, in any of kubectl's spellings. Pure."""
 
-from __future__ import annotations
-
 import re
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Add up the samples of one witness during one kill. Pure."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from msgspec import Struct

@@ -3,8 +3,6 @@
 A read-back after the recovery gives the result. After that, only a loss changes it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime
 

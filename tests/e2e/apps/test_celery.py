@@ -1,7 +1,5 @@
 """A shell keeps SIGTERM from a real Celery worker. ``-rP`` shows each result."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

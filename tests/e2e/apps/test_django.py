@@ -1,7 +1,5 @@
 """Real Django refuses other hosts, and redirects to HTTPS. ``-rP`` shows each result."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.manifests import Json, Workload

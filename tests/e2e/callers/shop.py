@@ -5,8 +5,6 @@
 - The cart (grpc-js) calls shipping.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """From a stuck channel to its confirmed fix. ``-rP`` shows what chaosd and the shopper saw."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

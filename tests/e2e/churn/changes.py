@@ -1,7 +1,5 @@
 """What people do to a Deployment while chaosd tests it, as kubectl's arguments."""
 
-from __future__ import annotations
-
 import json
 
 from tests.e2e.manifests import Json, python

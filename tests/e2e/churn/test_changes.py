@@ -3,8 +3,6 @@
 ``-rP`` shows each result.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import time

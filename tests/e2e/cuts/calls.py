@@ -1,7 +1,5 @@
 """What the client met at each pod of a workload, of which one was cut off."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """A namespace with a client, and a chaosd that may cut there."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.manifests import SLEEP

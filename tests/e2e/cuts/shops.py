@@ -1,7 +1,5 @@
 """Apps on gunicorn, and a client that calls each of their pods. It shares no code with chaosd."""
 
-from __future__ import annotations
-
 import json
 import select
 import subprocess

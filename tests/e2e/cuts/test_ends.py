@@ -1,7 +1,5 @@
 """A cut ends without chaosd, and changes nothing outside its pod."""
 
-from __future__ import annotations
-
 import json
 import signal
 import time

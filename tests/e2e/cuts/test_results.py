@@ -1,7 +1,5 @@
 """What chaosd says of a cut, against what a client met. The expectations follow from the rules."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime

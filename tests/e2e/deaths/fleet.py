@@ -1,7 +1,5 @@
 """Workloads that meet a node's death in different ways, with their pods on chosen nodes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The spare node's machine, and a mock of EC2 that is asked to terminate it."""
 
-from __future__ import annotations
-
 import os
 import threading
 import time

@@ -1,7 +1,5 @@
 """Lets chaosd kill a node without a drain, beside clients that share no code with it."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Callable, Sequence

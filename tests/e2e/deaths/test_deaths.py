@@ -1,7 +1,5 @@
 """chaosd's results for a node that dies, against what independent clients met."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 

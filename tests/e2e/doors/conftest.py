@@ -1,7 +1,5 @@
 """A stage for each test. With ``-rP``, pytest shows what chaosd and the client saw."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.doors.stage import Stage

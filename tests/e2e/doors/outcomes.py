@@ -1,7 +1,5 @@
 """What chaosd said of one eviction, beside what the client saw at the same door."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """How HAProxy and Traefik are set up, each for the doors of one test."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """A workload with its front door, and the objects that describe that door."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """One test's proxies, workloads, client and chaosd."""
 
-from __future__ import annotations
-
 import json
 import secrets
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Balancers that go on using a pod after its eviction, and balancers that don't."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.doors.outcomes import assert_accused, find_failures

@@ -1,7 +1,5 @@
 """Doors whose answers prove nothing, and doors that chaosd must not call."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

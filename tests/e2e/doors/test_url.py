@@ -1,7 +1,5 @@
 """``chaosd try --url``, from outside the cluster, through a balancer that lags."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

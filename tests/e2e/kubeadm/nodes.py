@@ -1,7 +1,5 @@
 """The control plane nodes of tools/cluster/kubeadm.sh, reached without the Kubernetes API."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

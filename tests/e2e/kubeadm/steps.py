@@ -1,7 +1,5 @@
 """The steps at the top of docs/etcd.md. Only the image's digest is filled in."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 The tests share one installation, and run in this order. The last leaves etcd slow to elect.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A client of the Kubernetes API that shares no code with chaosd. It writes, where chaosd reads."""
 
-from __future__ import annotations
-
 import json
 import ssl
 import time

@@ -1,7 +1,5 @@
 """What the kernel of the virtual machine shows, through the shell of tools/cluster/vm.sh."""
 
-from __future__ import annotations
-
 import socket
 
 from tests.e2e.cluster import PATIENCE

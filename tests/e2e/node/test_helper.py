@@ -1,7 +1,5 @@
 """The helper pod on a node with a kernel of its own. That kernel is the judge."""
 
-from __future__ import annotations
-
 import os
 import socket
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Deployments of two pods, without a label or an annotation for chaosd."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

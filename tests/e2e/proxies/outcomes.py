@@ -1,7 +1,5 @@
 """What chaosd said of one kill, beside what the two judges saw."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

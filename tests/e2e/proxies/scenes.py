@@ -1,7 +1,5 @@
 """What happens to each application, and what chaosd and the judges must say."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial

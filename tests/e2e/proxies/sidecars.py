@@ -1,7 +1,5 @@
 """The containers beside an application, and the settings of those that are proxies."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

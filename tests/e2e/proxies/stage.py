@@ -1,7 +1,5 @@
 """One chaosd with the policies of config/fleet.yaml, and the workloads that it kills."""
 
-from __future__ import annotations
-
 import json
 import secrets
 import sys

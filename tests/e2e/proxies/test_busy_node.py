@@ -1,7 +1,5 @@
 """With the chart's resources, busy neighbors don't cost chaosd its results."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest

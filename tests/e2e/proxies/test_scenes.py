@@ -1,7 +1,5 @@
 """Plays the selected scenes, several at once. With ``-rP``, pytest shows what everybody saw."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest

@@ -1,7 +1,5 @@
 """The parts that the stores' manifests share. Each store has a namespace of its own."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """What chaosd said of one step, beside what the client met."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """The namespace of one store, operated with kubectl."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 

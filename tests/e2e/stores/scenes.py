@@ -1,7 +1,5 @@
 """What is killed, and what must come of it. Written from the rules, before chaosd was asked."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Plays one scene: starts its store, and lets chaosd kill while the client writes."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

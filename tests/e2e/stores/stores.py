@@ -1,7 +1,5 @@
 """The databases and queues: how each is started, who leads it, and how it is made to lag."""
 
-from __future__ import annotations
-
 import json
 import time
 from abc import ABC, abstractmethod

@@ -1,7 +1,5 @@
 """With a witness, chaosd gives the answer of an independent client, or else it doesn't kill."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """The witnesses, from the files in deploy/witnesses, with the changes that an owner would make."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import yaml

@@ -1,7 +1,5 @@
 """The independent client, and what it met."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Iterator

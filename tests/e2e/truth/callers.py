@@ -4,8 +4,6 @@ Its longest run of failures decides. Between the two ``_BOUNDS`` of an action, e
 chaosd is accepted.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections import Counter

@@ -12,8 +12,6 @@ The expectations follow from the rules of docs/results.md, not from what chaosd 
   "recovered".
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import Literal
 

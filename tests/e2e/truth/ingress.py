@@ -1,7 +1,5 @@
 """Traefik as the ingress of one namespace, and a Prometheus that scrapes it."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Mapping

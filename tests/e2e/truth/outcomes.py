@@ -3,8 +3,6 @@
 ``python -m tests.e2e.truth.outcomes FILE`` prints the sums as Markdown.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections import Counter

@@ -8,8 +8,6 @@ As in cases.py, the expectations follow from the rules, not from what chaosd pri
 - A channel that stays on a frozen pod is its caller's doing.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

@@ -1,7 +1,5 @@
 """One run of the truth table: chaosd kills each workload once, while the client calls it."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections import defaultdict

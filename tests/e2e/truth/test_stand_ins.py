@@ -1,7 +1,5 @@
 """Workloads that hurt their users while a stand-in looks healthy, each beside a healthy twin."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """chaosd may say "not measured", and never the opposite of what the client met."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What chaosd reads from Traefik's metrics, against what a client of that Traefik met."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Mapping

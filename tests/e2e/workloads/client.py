@@ -6,8 +6,6 @@ Prints "started" after three seconds. When its input ends, or after 15 minutes, 
 request's start and error as JSON.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket

@@ -3,8 +3,6 @@
 It prints "leading" and the time when it wins, and releases the Lease on SIGTERM.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """A gRPC server with the standard health service: grpc_server.py SECONDS_BEFORE_IT_LISTENS."""
 
-from __future__ import annotations
-
 import signal
 import sys
 import time

@@ -1,7 +1,5 @@
 """An HTTP server that may be slow to start. By default, it exits on SIGTERM."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import signal

@@ -3,8 +3,6 @@
 The trial check judges how long a queue of orders stood still.
 """
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 import pytest

@@ -1,7 +1,5 @@
 """A cut proves something only if it had an effect, and only about the dependency that it took."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

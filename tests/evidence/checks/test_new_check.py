@@ -3,8 +3,6 @@
 The trial action flushes a pod's cache, and its check times how long the cache stays cold.
 """
 
-from __future__ import annotations
-
 import re
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """What the figures of real traffic do to a result, beside the stored conclusions of 0.4.0."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

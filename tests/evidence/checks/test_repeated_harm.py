@@ -1,7 +1,5 @@
 """Harm in real traffic earns a retest, fails the second kill in a row, and ends with a calm one."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A freeze of gRPC behind a proxy, whose record of callers is missing."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.config.model import Action

@@ -1,7 +1,5 @@
 """A freeze that chaosd can't send requests to, as of a DNS server, is judged by its witness."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

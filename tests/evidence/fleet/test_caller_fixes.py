@@ -1,7 +1,5 @@
 """Whose fix a stuck caller is, what confirms it, and what uses up its retest."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.evidence.fleet.judgement import Running, judge_workloads

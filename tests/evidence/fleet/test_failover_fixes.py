@@ -1,7 +1,5 @@
 """What went wrong in a failover is fixed only once a later kill has caused one too."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

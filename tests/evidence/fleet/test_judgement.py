@@ -1,7 +1,5 @@
 """How the kills of a workload add up to its evidence."""
 
-from __future__ import annotations
-
 import tracemalloc
 from datetime import timedelta
 from typing import Any

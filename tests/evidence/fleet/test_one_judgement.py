@@ -1,7 +1,5 @@
 """The report, ``after`` and the home page agree on a series of kills."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Only a kill confirms a fix."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

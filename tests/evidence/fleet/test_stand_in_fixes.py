@@ -1,7 +1,5 @@
 """Fixes that no setup shows are confirmed all the same, and a pass can be taken back."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.config.model import Action

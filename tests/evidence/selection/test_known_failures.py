@@ -1,7 +1,5 @@
 """Which workloads are known not to survive which kind of failure."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from itertools import permutations
 

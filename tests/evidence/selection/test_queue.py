@@ -1,7 +1,5 @@
 """``draw: evidence``: which workload is killed next."""
 
-from __future__ import annotations
-
 from collections import Counter
 from datetime import timedelta
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """A draw reuses the work of earlier draws, but only while its inputs are the same."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """The long form of a result keeps its facts, whichever views stand beside each other."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

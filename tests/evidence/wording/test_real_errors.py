@@ -1,7 +1,5 @@
 """Errors in real traffic that have failed no kill: how sure chaosd is, and what to do."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

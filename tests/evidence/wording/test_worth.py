@@ -1,7 +1,5 @@
 """A pass says what was requested, what failed and the limit, and claims no more than that."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """A sandbox in which a rebooted node dies silently: its pods stay Ready for a while."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """The rules for a Service whose node has died, on made-up samples."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

@@ -1,7 +1,5 @@
 """Complete reboots without a drain, with real connections."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.evidence.wording.account import tell_intent

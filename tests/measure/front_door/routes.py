@@ -1,7 +1,5 @@
 """Routes to Deployment web, and a search for its front door that sends nothing."""
 
-from __future__ import annotations
-
 from chaosd.api_client.resources import GATEWAYS, HTTP_ROUTES, INGRESSES, PODS
 from chaosd.config.front_door import FrontDoor
 from chaosd.k8s.meta import WorkloadKey

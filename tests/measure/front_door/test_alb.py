@@ -1,7 +1,5 @@
 """Ingresses with the conditions and actions of an AWS ALB."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """From the answers at a front door to the account, the patch and the confirmed fix."""
 
-from __future__ import annotations
-
 import random
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """Whole evictions in the sandbox, behind a balancer on loopback."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import closing, contextmanager
 

@@ -1,7 +1,5 @@
 """Which front door may be called. These tests only read objects."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """A control plane with stacked etcd, whose API is measured in virtual time."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """What ``explain`` and ``check --cluster`` say before a kill of etcd or an API server."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.api_client.cluster import ClusterClient

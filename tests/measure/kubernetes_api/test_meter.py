@@ -1,7 +1,5 @@
 """Kills of the cluster's own etcd and of an API server, from the attempt to every output."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Where the pod's token goes, on real TLS connections over loopback."""
 
-from __future__ import annotations
-
 import ssl
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer

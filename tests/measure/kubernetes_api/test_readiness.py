@@ -1,7 +1,5 @@
 """An API server that loses readiness while it stalls is no coincidence, and no cascade."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The two bounds of a stall enclose the true one, whenever chaosd itself is frozen."""
 
-from __future__ import annotations
-
 from itertools import product
 
 from chaosd.ledger.api_reads import ServerReads

@@ -1,7 +1,5 @@
 """Log lines: for machines, for terminals, and never with a secret."""
 
-from __future__ import annotations
-
 import io
 import json
 import logging

@@ -1,7 +1,5 @@
 """Long texts from workload owners in the log and the ledger."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.history.revision import release_of, releases_since

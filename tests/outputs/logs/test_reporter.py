@@ -1,7 +1,5 @@
 """What the engine reports becomes log lines, and is remembered for the status."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 import msgspec

@@ -1,7 +1,5 @@
 """A company's services with scripted kills, judged by the real code."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from datetime import datetime, timedelta

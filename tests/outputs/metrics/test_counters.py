@@ -1,7 +1,5 @@
 """Each event is counted exactly once."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.ledger.ledger import StepState

@@ -1,7 +1,5 @@
 """The gauges of workloads and weeks."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from msgspec.structs import replace

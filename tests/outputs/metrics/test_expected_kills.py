@@ -1,7 +1,5 @@
 """Counters start at zero before a namespace's first kill, up to a cap."""
 
-from __future__ import annotations
-
 from chaosd.config.model import Select
 from chaosd.outputs.metrics.expected_kills import MAX_COUNTED, MAX_TIMED
 from tests.outputs.scene import Scene, configuration, policy

@@ -1,7 +1,5 @@
 """Which workloads the alert about failed kills names."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

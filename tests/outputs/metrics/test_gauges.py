@@ -1,7 +1,5 @@
 """Gauges show the current state, and nothing about what is gone."""
 
-from __future__ import annotations
-
 import dataclasses
 from datetime import timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Recent kills by name, as Prometheus scrapes them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """The exposition that Prometheus scrapes."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from datetime import timedelta

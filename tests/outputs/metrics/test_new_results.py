@@ -1,7 +1,5 @@
 """The counter of results: each kill once, by one process, in the word of its account."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The owners that label the series of kills."""
 
-from __future__ import annotations
-
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.outputs.metrics.owner_index import OwnerIndex
 

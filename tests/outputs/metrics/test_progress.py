@@ -1,7 +1,5 @@
 """Metrics of verdicts, missed slots, drains and reloads."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from msgspec.structs import replace

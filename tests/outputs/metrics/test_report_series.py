@@ -1,7 +1,5 @@
 """The gauges of the report by cause, and of each service."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

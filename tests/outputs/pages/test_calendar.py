@@ -1,7 +1,5 @@
 """What the calendar says of each day."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, date, datetime
 

@@ -1,7 +1,5 @@
 """The matrix of workloads and kinds of failure, from kills to the page."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

@@ -1,7 +1,5 @@
 """What a configuration can do to a cluster, in plain words."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """The outlook for declared etcd clusters."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import cast

@@ -1,7 +1,5 @@
 """The report by cause, in the terminal and on the page."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """The logic in the page templates."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The page of one kill draws what was measured, and names what was not."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

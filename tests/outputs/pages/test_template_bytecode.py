@@ -1,7 +1,5 @@
 """The bytecode of templates is used only while it fits their source."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from jinja2 import DictLoader, Environment

@@ -1,7 +1,5 @@
 """What stops a drain, for whom, and for how long."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """The values of Karpenter's annotation."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

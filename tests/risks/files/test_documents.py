@@ -1,7 +1,5 @@
 """YAML and JSON are read as kubectl reads them."""
 
-from __future__ import annotations
-
 import io
 import json
 from typing import Any

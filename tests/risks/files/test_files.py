@@ -1,7 +1,5 @@
 """Manifests in files: what is read, what is skipped, and where an error is."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from random import Random

@@ -1,7 +1,5 @@
 """Folders as people keep them: by kind, by environment, with charts and other files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Kustomizations: what is applied, and what is named as not judged."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from random import Random

@@ -1,7 +1,5 @@
 """Kinds of placement in three zones, and how many replacements stay Pending without the last."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from chaosd.risks.cluster import HOSTNAME, ZONE

@@ -1,7 +1,5 @@
 """``chaosd risks --zone`` on pods that are placed by hand. tests/real has the real scheduler."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

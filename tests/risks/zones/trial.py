@@ -4,8 +4,6 @@ A zone is taken away by a taint and by deleting its pods. The taint has a key of
 Kubernetes removes the one for unreachable nodes from a node that is Ready.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections import Counter

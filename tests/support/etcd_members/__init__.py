@@ -3,8 +3,6 @@
 A test support package: see :mod:`tests.support.etcd_members.cluster`.
 """
 
-from __future__ import annotations
-
 from tests.support.etcd_members.authority import Authority, Tls
 from tests.support.etcd_members.cluster import EtcdCluster, require_etcd
 from tests.support.etcd_members.member import Member

@@ -1,7 +1,5 @@
 """A certificate authority for tests, and the PEM files that it signs."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta

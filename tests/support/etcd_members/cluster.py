@@ -7,8 +7,6 @@ The binaries are those of ``make tools``; see :func:`require_etcd`. Everything e
 and also when the tests are killed.
 """
 
-from __future__ import annotations
-
 import ssl
 import subprocess
 import tempfile

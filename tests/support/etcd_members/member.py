@@ -1,7 +1,5 @@
 """One member: its process, and what it says of itself."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

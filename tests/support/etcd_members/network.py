@@ -5,8 +5,6 @@ have to be cut: of two members each dials the other, and either connection carri
 directions. So the proxy asks the system which process a connection belongs to.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Scenes with objects that look like CloudNativePG's. No operator acts on them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

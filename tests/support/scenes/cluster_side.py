@@ -1,7 +1,5 @@
 """The simulated cluster under an engine's ports, and what the cluster itself saw."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime

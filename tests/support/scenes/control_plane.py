@@ -1,7 +1,5 @@
 """A scene with a control plane of static pods, of which only the first node has opted in."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

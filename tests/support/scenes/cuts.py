@@ -1,7 +1,5 @@
 """Scenes with a policy that cuts a pod off from a dependency."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Scenes for drains: a node that opted in, its pods, and other nodes with capacity."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """A scene with a declared etcd cluster, and the policies that can kill its members."""
 
-from __future__ import annotations
-
 import dataclasses
 from datetime import timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Scenes with a policy that freezes a pod."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Any

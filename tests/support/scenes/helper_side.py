@@ -1,7 +1,5 @@
 """Helper pods in a scene, and their effect on other pods."""
 
-from __future__ import annotations
-
 from chaosd.config.model import Helper
 from tests.support.scenes.scene import Scene
 

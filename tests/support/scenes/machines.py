@@ -1,7 +1,5 @@
 """A small simulated cloud under a scene's nodes (instead of EC2)."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field

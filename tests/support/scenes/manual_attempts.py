@@ -1,7 +1,5 @@
 """Requests an attempt as ``chaosd attempt`` does, and reads the answer."""
 
-from __future__ import annotations
-
 from chaosd.ledger.ledger import Request
 from chaosd.ledger.rules import REQUEST_LIFETIME, post_request
 from tests.support.scenes.scene import Scene

@@ -1,7 +1,5 @@
 """Scenes in which other controllers act on node n1 while chaosd drains it."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.config.model import Limits

@@ -1,7 +1,5 @@
 """Scenes in which an action on a node ends early."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from tests.support.scenes.drains import begun, reboots

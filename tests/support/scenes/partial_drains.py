@@ -1,7 +1,5 @@
 """Scenes for partial drains of node n1."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

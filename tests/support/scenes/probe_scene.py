@@ -1,7 +1,5 @@
 """Scenes with probes whose results the test controls."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from chaosd.config.model import Configuration, OnFailure, Probe

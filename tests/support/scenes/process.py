@@ -1,7 +1,5 @@
 """One process of a scene: its clock, its actors, and hooks on its requests."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Scenes in which a node is drained and rebooted."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from chaosd.config.model import Configuration

@@ -1,7 +1,5 @@
 """Scenes in which a pod was just killed and its workload has to recover."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

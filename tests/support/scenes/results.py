@@ -1,7 +1,5 @@
 """Script what a kill showed, for scenes in virtual time, which have no sampler."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from chaosd.ledger.rules import put_intent

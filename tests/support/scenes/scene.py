@@ -1,8 +1,6 @@
 """A scene for behaviour tests: processes over a simulated cluster, called step by step, or let run
 in virtual time."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable
 from dataclasses import dataclass, field

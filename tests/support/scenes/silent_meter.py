@@ -1,7 +1,5 @@
 """Stands in for the traffic of a check, which needs real time."""
 
-from __future__ import annotations
-
 
 class SilentMeter:
     """Samples every kill for ever. A test stores the result with ``context.showed``."""

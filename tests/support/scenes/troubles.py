@@ -1,7 +1,5 @@
 """Faults and interference for a scene."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Any

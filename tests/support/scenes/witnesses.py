@@ -1,7 +1,5 @@
 """Scenes with a database that has a witness."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Each benchmark runs, at a size at which its seconds mean nothing."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Callable, Iterator

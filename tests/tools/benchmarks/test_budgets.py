@@ -1,7 +1,5 @@
 """A budget fails when chaosd gets worse, and not when the machine does."""
 
-from __future__ import annotations
-
 import pytest
 
 from tools.benchmarks.__main__ import BENCHMARKS, ONLY_GOALS

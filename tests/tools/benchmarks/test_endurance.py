@@ -1,7 +1,5 @@
 """The endurance benchmark tells a leak from a warm-up, and its parts fit today's chaosd."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from chaosd.loading.load import FileSettings

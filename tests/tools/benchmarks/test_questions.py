@@ -1,7 +1,5 @@
 """The benchmark of commands, pages and routes: that it asks all of them, and measures truly."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

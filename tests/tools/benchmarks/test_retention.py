@@ -1,7 +1,5 @@
 """The retention benchmark tells a history that fills from memory that never levels off."""
 
-from __future__ import annotations
-
 from tests.support.tables import named_rows
 from tools.benchmarks.bench_endurance import Reading
 from tools.benchmarks.bench_retention import judge_level

@@ -1,7 +1,5 @@
 """The comparison with other programs keeps a start, a decision and idle time apart."""
 
-from __future__ import annotations
-
 import pytest
 
 from tools.benchmarks.bench_versus import OURS, RELEASE, Costs, Reading, figures, split_costs

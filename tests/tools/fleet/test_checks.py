@@ -1,7 +1,5 @@
 """Each check of the simulated fleet can fail."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """config/nodes.yaml beside config/fleet.yaml, on a small fleet with single pods."""
 
-from __future__ import annotations
-
 import pytest
 
 from tools.fleet.drains import MixedFleet

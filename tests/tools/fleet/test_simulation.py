@@ -1,7 +1,5 @@
 """A smaller fleet for a shorter time. `make bench-fleet` plays the year."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Runs a real Alertmanager on loopback."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

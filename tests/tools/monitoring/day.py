@@ -6,8 +6,6 @@ loses its quorum, and in the end nobody to scrape. How long API requests take, h
 freeze, a cut, a loss, a missed slot and what synthetic.py has are made up.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import random

@@ -1,7 +1,5 @@
 """The simulated day without its story or schedules: a test says when to kill, and whom."""
 
-from __future__ import annotations
-
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot
 from tests.support.daemon import Daemon
 from tests.tools.monitoring.day import Day

@@ -1,7 +1,5 @@
 """When the alerts about declared etcd clusters fire, and when they don't."""
 
-from __future__ import annotations
-
 from tests.tools.monitoring.rules import Case, Fires
 
 MAIN = {"etcd": "main"}

@@ -1,7 +1,5 @@
 """The expressions of the dashboards and the alerts, as Prometheus is asked them."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ and has reached a cap. The chaosd of lab died during a kill. A month earlier, th
 without a cluster label, and before that one that has just started.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

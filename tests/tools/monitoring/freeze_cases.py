@@ -1,7 +1,5 @@
 """When the alert about a frozen pod fires, and when it doesn't. The freeze is due at minute 3."""
 
-from __future__ import annotations
-
 from tests.tools.monitoring.rules import Case, Fires
 
 ALERT = "ChaosdPodMayBeFrozen"

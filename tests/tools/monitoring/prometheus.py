@@ -1,7 +1,5 @@
 """Prometheus and promtool: a missing one is a loud skip on a laptop, and a failure in CI."""
 
-from __future__ import annotations
-
 import subprocess
 from datetime import datetime
 from pathlib import Path

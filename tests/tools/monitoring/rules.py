@@ -1,7 +1,5 @@
 """Cases for `promtool test rules`: what is scraped, and which alert fires then."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Synthetic samples for what the simulated day can't measure: requests, and the past."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Each alert fires when it should, and does not when it should not."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

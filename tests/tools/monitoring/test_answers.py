@@ -1,7 +1,5 @@
 """What the tables and the annotation answer, on a real Prometheus with the samples of fleet.py."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta

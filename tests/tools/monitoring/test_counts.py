@@ -1,7 +1,5 @@
 """The dashboard counts the kills that ``chaosd history`` lists, on a real Prometheus."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

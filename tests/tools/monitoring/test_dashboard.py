@@ -1,7 +1,5 @@
 """The dashboard is what the code says, and can be read by Grafana and by people."""
 
-from __future__ import annotations
-
 import json
 import re
 from itertools import combinations, product

@@ -1,7 +1,5 @@
 """The rules of docs/monitoring.md that hold back alerts about the pods of a killed workload."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import yaml

@@ -1,7 +1,5 @@
 """Every expression, asked of a real Prometheus about a simulated day."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

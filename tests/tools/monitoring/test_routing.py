@@ -1,7 +1,5 @@
 """A failed kill reaches its owner through a real Prometheus and Alertmanager."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The commands and links in the runbooks are valid."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Grafana generates the models of its SDK from that schema. They don't check what 
 this walks their types.
 """
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Callable, Iterator
 from enum import Enum

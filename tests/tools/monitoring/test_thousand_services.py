@@ -1,7 +1,5 @@
 """On a real Prometheus, Resilience says of 1,000 services what `chaosd report` says."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Pictures are those that `make pictures` takes, small, and shown somewhere."""
 
-from __future__ import annotations
-
 from tools.pictures.__main__ import OF_THE_DEMO, OF_THE_FLEET
 from tools.pictures.chromium import chromium
 from tools.pictures.files import FOLDER, ROOT

@@ -1,7 +1,5 @@
 """Finds the YAML examples of Markdown pages, and checks each as its program would."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """YAML as a JSON schema sees it, and the chart's default values."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

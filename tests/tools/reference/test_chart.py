@@ -1,7 +1,5 @@
 """The chart's values: their schema is generated from values.yaml."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections.abc import Iterator

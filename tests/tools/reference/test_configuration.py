@@ -1,7 +1,5 @@
 """The generated reference and schema, and the examples."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Every YAML example in the Markdown pages is valid for the program that would read it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

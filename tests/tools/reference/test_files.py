@@ -1,7 +1,5 @@
 """The files that are generated."""
 
-from __future__ import annotations
-
 import pytest
 
 from tools.reference.files import wanted

@@ -1,7 +1,5 @@
 """The hand-written pages are complete, and their links work."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

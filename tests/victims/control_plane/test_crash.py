@@ -1,7 +1,5 @@
 """A crash in the control plane, from its attempt to what it showed."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The health of control planes that kubeadm didn't set up."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.config.model import EtcdCluster

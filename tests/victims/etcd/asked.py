@@ -1,7 +1,5 @@
 """Calls to the etcd target and guard, and changes to members, for tests."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

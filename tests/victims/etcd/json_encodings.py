@@ -1,7 +1,5 @@
 """The ways in which servers write the same text as JSON."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 

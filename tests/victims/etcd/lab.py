@@ -1,7 +1,5 @@
 """Clusters with members of etcd: in pods of a StatefulSet, in static pods, on hosts."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A small snapshot, encoded as etcd's gateway streams it."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """A server on loopback that answers byte for byte what a test tells it to."""
 
-from __future__ import annotations
-
 import json
 import socket
 import socketserver
@@ -125,7 +123,7 @@ class Stub:
                         connection.sendall(piece)
                     if piece == b"":
                         return
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return
         finally:
             with suppress(OSError):  # the handler's own file keeps the socket open

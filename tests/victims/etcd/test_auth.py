@@ -1,7 +1,5 @@
 """Signing in, against a member that may answer anything. Real members: tests/real."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """No member of etcd is taken down while its backup is old or its snapshot check fails."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Where the members of declared clusters are, and what is asked how often."""
 
-from __future__ import annotations
-
 import threading
 
 import pytest

@@ -1,7 +1,5 @@
 """What is detected as etcd, and what only mentions it."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.k8s.pods import Container

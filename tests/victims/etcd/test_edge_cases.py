@@ -1,7 +1,5 @@
 """Reloads during the kill of an etcd member, and members that don't look like etcd."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import pytest

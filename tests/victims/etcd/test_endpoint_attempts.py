@@ -1,7 +1,5 @@
 """Attempts where etcd is declared by endpoints, and a kill that an earlier release left open."""
 
-from __future__ import annotations
-
 import json
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """Members that are declared by endpoints: on nodes, in static pods, in named pods, or outside."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

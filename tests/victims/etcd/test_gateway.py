@@ -1,7 +1,5 @@
 """The gateway over HTTP, against a stand-in that answers as etcd does, and worse."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """The etcd guard: which impacts concern a declared cluster, and why it refuses them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

@@ -1,7 +1,5 @@
 """The etcd guard applies to every policy that would kill a member of a declared cluster."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Whether an etcd cluster can lose members: each refusal, and what approval guarantees."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """While an etcd member hangs, an attempt kills nothing, and its first reason names the member."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

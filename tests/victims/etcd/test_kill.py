@@ -1,7 +1,5 @@
 """Members of declared clusters as victims: killed, fenced, and back again."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

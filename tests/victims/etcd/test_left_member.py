@@ -1,7 +1,5 @@
 """A pod that was removed from etcd's membership, as a chart's preStop hook may do."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.reasons import Code

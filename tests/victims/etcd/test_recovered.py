@@ -1,7 +1,5 @@
 """Whether a killed member is back: the target checks that one, the guard all."""
 
-from __future__ import annotations
-
 from chaosd.config.model import Action
 from chaosd.kill.guards import apply_guards_to_recovery
 from chaosd.ledger.ledger import Intent

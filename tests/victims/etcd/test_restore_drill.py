@@ -1,7 +1,5 @@
 """Only a recent good result of the restore drill opens its gate, and counts as passing."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

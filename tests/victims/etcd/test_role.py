@@ -1,7 +1,5 @@
 """The role of an etcd member is checked again right before the kill."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable
 from typing import Any

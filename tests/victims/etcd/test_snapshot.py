@@ -1,7 +1,5 @@
 """A snapshot is checked as it streams by, and nothing of it is kept or quoted."""
 
-from __future__ import annotations
-
 import hashlib
 import tracemalloc
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Members of declared clusters as victims: found and examined."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """An owner that chaosd may not read could carry a veto, so its member is spared."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.sandbox import Rule

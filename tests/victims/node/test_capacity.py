@@ -1,7 +1,5 @@
 """Whether the pods of a node are estimated to fit on the other nodes."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable
 

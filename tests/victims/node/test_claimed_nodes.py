@@ -1,7 +1,5 @@
 """What would have spared a node at the draw also spares its machine after the drain."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.config.model import Action

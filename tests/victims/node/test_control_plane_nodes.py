@@ -1,7 +1,5 @@
 """A reboot keeps etcd's quorum where etcd runs in no pod, as on Talos and k3s."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

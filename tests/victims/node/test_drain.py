@@ -1,7 +1,5 @@
 """A node is drained, held and put back, whoever leads meanwhile."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 

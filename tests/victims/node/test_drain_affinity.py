@@ -1,7 +1,5 @@
 """A drain doesn't begin if an affinity, a topology spread or a volume would leave a pod Pending."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.k8s.pods import REQUIRED

@@ -1,7 +1,5 @@
 """Which pods a drain evicts, and every reason in a node's pods not to begin it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from random import Random
 

@@ -1,7 +1,5 @@
 """Whether disruption budgets would block a drain, checked before it begins."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import pytest

@@ -1,7 +1,5 @@
 """A drain that is called off: by a halt, a pause, another configuration or a person."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

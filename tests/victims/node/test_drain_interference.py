@@ -1,7 +1,5 @@
 """Users change a node and its pods in the middle of a drain."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

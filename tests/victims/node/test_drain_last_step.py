@@ -1,7 +1,5 @@
 """The last step of a reboot or termination: when it is skipped, or its outcome unknown."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """While a drain waits, it asks no more often than ``kubectl drain`` would."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -1,7 +1,5 @@
 """Concurrent drains, and the cooldowns after one."""
 
-from __future__ import annotations
-
 import dataclasses
 from datetime import timedelta
 from typing import Any

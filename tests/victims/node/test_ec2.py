@@ -1,7 +1,5 @@
 """EC2 over HTTP: against moto's server, and against one that goes wrong."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """What is read for a drawn node, and that nothing is read twice."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """What would be left of a fleet of nodes, and how many are unavailable already."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import pytest

@@ -1,7 +1,5 @@
 """Which pods of a node chaosd watches, if there are too many for the ledger."""
 
-from __future__ import annotations
-
 import msgspec
 
 from chaosd.k8s.nodes import Node

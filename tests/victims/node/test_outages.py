@@ -1,7 +1,5 @@
 """A drain foresees whom it takes down, and its result names that cause."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Records, Events and metrics name what was done to a node, not what the policy intended."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """What changes between the taint of a partial drain and its evictions can only make it smaller."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

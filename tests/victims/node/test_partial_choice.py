@@ -1,7 +1,5 @@
 """Which pods a partial drain moves, and what it says about the others."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """A partial drain beside a descheduler and Karpenter: its taint, and the pods that it leaves."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """A node is drained, its machine restarted by a helper pod, and put back."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any

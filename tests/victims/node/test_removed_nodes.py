@@ -1,7 +1,5 @@
 """A node that somebody removes is a note. Its workloads are judged all the same."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """A drain with the taint that cluster-autoscaler ignores."""
 
-from __future__ import annotations
-
 from chaosd.config.model import NodeRules
 from chaosd.ledger.ledger import Verdict
 from tests.support.scenes.drains import HOLD, begun, drains, pods_on

@@ -1,7 +1,5 @@
 """Each workload of a drain answers for itself, so one tenant can't stop the kills of all."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """A drain that waits for CloudNativePG's switchover. The tests play the operator's part."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A node is drained, its machine is terminated, and its pool recovers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

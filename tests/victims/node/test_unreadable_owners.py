@@ -1,7 +1,5 @@
 """An owner that chaosd may not read can hold a veto, so its pods stay where they are."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.config.model import BudgetMode, Configuration

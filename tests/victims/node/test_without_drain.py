@@ -1,7 +1,5 @@
 """A reboot or termination without a drain: its forecast, its recovery, and whom it measures."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

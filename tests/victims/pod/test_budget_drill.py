@@ -1,7 +1,5 @@
 """A budget drill evicts as many pods as the budget allows, and never more."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Which pods attempts kill, and how: opt-in, draw order, and the policy's method."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Any

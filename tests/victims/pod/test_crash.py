@@ -1,7 +1,5 @@
 """The pod action `crash`: one container of one pod, by a helper pod."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """A cut needs two consents, hits only what they name, and ends whatever goes wrong."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The pods of one workload, and one of them examined in full."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

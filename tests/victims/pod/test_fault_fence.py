@@ -1,7 +1,5 @@
 """What chaosd concludes when the helper of a freeze or a cut reports nothing."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from chaosd.api_client.cluster import ClusterClient

@@ -1,7 +1,5 @@
 """A freeze ends, whatever goes wrong, and kills nothing that the policy may not kill."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A helper pod whose node has no capacity for it."""
 
-from __future__ import annotations
-
 from chaosd.ledger.ledger import StepState
 from chaosd.sandbox.cluster import Change
 from tests.support.scenes.drains import taints

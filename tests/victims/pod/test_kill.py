@@ -1,7 +1,5 @@
 """Killing and fencing pods: every response of the API server, and lost responses."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

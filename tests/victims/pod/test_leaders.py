@@ -1,7 +1,5 @@
 """Which pod leads, by Leases or labels, and selecting by labels that only running pods have."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from typing import Any
 

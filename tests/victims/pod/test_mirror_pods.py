@@ -1,7 +1,5 @@
 """Deleting a mirror pod leaves its container running, so a helper can still crash it."""
 
-from __future__ import annotations
-
 from chaosd.kill.halt import Halting
 from chaosd.ledger.ledger import Result
 from chaosd.sandbox.cluster import Cluster

@@ -1,7 +1,5 @@
 """A new pod action needs only its own class and its rows, and sends nothing without them."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack

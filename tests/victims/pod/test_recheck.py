@@ -1,7 +1,5 @@
 """Vetoes and rollouts are checked again between the reservation and the kill."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The pod target as a whole: from survey to recovery."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.k8s.meta import WorkloadKey

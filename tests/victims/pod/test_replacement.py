@@ -1,7 +1,5 @@
 """A pod isn't evicted if no node could take its replacement."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The last check of a workload whose generation can't be compared."""
 
-from __future__ import annotations
-
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Victim
 from chaosd.victims.pod.rollout import recheck_spec

@@ -1,7 +1,5 @@
 """One workload that was named."""
 
-from __future__ import annotations
-
 import pytest
 
 from chaosd.config.model import Select

@@ -1,7 +1,5 @@
 """No action on pods takes the last one that serves."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

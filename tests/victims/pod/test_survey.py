@@ -1,7 +1,5 @@
 """Surveying: each way to opt in, and what it costs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """``take`` takes all its pods together or none, and an outage only with the owner's consent."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """The witness guard holds wherever and however its annotations are written, and without them."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -3,8 +3,6 @@
 Exits 1 if this checkout misses a goal for requests or lines.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 import subprocess

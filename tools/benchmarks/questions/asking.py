@@ -1,7 +1,5 @@
 """Ask one checkout a question, and measure what the answer costs."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -1,7 +1,5 @@
 """The questions that are asked, with their goals, and the configuration that they are about."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from enum import Enum
 from typing import NamedTuple

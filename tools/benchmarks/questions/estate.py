@@ -3,8 +3,6 @@
 It runs in a process of its own, so that its CPU time is not counted. Nothing moves in it.
 """
 
-from __future__ import annotations
-
 import random
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A year of measured evictions for a simulated cluster: in its history, and in its ledger."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """The costs as a table in Markdown, with the goals that they miss."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from tools.benchmarks.figures import number

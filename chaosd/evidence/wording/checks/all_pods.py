@@ -3,8 +3,6 @@
 Otherwise "12 s without a serving pod" beside a pass would look like a contradiction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.checks.all_pods import AllPodsCheck

@@ -9,8 +9,6 @@ status page. All of them quote one clause, the ``cost``, so that they can't disa
 The second line is the ``outcome``, the cost ``in_full``, and any ``details``.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ For example: "a real caller, checkout, kept sending to the frozen pod for 44 s".
 sockets, so the words never say that a call failed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.caller_figures import describe_caller, describe_stay

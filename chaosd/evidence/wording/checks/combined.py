@@ -4,8 +4,6 @@ An eviction may pass at the Service and fail at the load balancer. The reader th
 first: "41 of 300 test requests through Ingress web failed, over 9.0 s".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.checks.additional import Effect

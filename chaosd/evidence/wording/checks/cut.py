@@ -4,8 +4,6 @@ Failures during a cut are expected, so the words keep those apart from the resul
 "chaosd blocked the pod's traffic to db. ... The pod was Ready 2.0 s after the cut ended".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.checks.cut import CutCheck

@@ -5,8 +5,6 @@ node. After that, none of 150 test requests to /orders failed." Only the second 
 a pass that hid the first would mislead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

@@ -3,8 +3,6 @@
 For example: "it had no leader for 17 s (the limit is 35 s), until web-1 took over".
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

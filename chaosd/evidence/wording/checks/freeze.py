@@ -3,8 +3,6 @@
 For example: "73 of 224 test requests failed, over 24 s, which is within the limit of 30 s".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.checks.freeze import FreezeCheck

@@ -3,8 +3,6 @@
 For example: "41 of 300 test requests through Ingress web failed, over 9.0 s".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.checks.additional import Effect

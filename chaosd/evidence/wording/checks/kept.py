@@ -3,8 +3,6 @@
 For example: "on a connection that chaosd kept open, 12 test requests failed (502), over 5.0 s".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.checks.additional import Effect

@@ -4,8 +4,6 @@ For example: "reads from the Kubernetes API stalled for 1.0 s". chaosd only read
 also says that writes weren't tested.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.api_figures import describe_stall, describe_worst_stall

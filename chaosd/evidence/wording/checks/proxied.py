@@ -3,8 +3,6 @@
 For example: "only container nginx was tested, not the application behind it".
 """
 
-from __future__ import annotations
-
 from chaosd.ledger.proxied import Reach
 from chaosd.ledger.shown import ServiceCheck
 

@@ -4,8 +4,6 @@ For example: "9 of 160 test connections failed, over 1.6 s". These are chaosd's 
 words never speak of real users.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.actions import facts_of

@@ -4,8 +4,6 @@ For example, ``wording_of(check).cost()`` is "none of 240 test requests failed".
 one row here.
 """
 
-from __future__ import annotations
-
 from chaosd.evidence.checks.additional import AdditionalCheck
 from chaosd.evidence.checks.all_pods import AllPodsCheck
 from chaosd.evidence.checks.base import Check

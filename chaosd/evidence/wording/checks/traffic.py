@@ -3,8 +3,6 @@
 For example: "Traefik counted 37 errors in 1,100 requests from real users".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from chaosd.evidence.checks.additional import Effect

@@ -3,8 +3,6 @@
 The chart creates it empty, because permission to create can't be limited to one name.
 """
 
-from __future__ import annotations
-
 from datetime import MAXYEAR, MINYEAR, datetime
 from typing import Annotated
 

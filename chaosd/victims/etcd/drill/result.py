@@ -1,7 +1,5 @@
 """What a check of one backup found out."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """Does the restore drill pass? Only a recent good result does. Nothing here asks anybody."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from msgspec import Struct

@@ -3,8 +3,6 @@
 A pod's own log would be gone after its eviction.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 

@@ -1,7 +1,5 @@
 """A Celery application with default settings. Each job records in Redis that it began and ended."""
 
-from __future__ import annotations
-
 import socket
 import sys
 import time

@@ -1,7 +1,5 @@
 """The shop's service in grpcio: checkout.py SHIPPING default|documented."""
 
-from __future__ import annotations
-
 import socket
 import sys
 from concurrent.futures import ThreadPoolExecutor

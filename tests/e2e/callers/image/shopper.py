@@ -3,8 +3,6 @@
 Logs a line of JSON for each purchase: when it began, and the pods that served it, if any did.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket

@@ -1,7 +1,5 @@
 """A witness that buys through the frontend, and so uses its channel: witness.py FRONTEND."""
 
-from __future__ import annotations
-
 import socket
 import sys
 import threading

@@ -5,8 +5,6 @@ from a new port. Prints "started" after three seconds. When its input ends, or a
 prints each request's start and whether it succeeded, as JSON.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

@@ -5,8 +5,6 @@ with a pool does. GET /connect/NODE opens them, two of them to pods on that node
 With --lookup, it first resolves that name.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import itertools
@@ -32,7 +30,7 @@ class Channel:
         try:
             self.connection.request("GET", "/")
             return self.connection.getresponse().read().decode()
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             self.connection.close()
             return None
 

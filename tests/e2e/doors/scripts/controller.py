@@ -3,8 +3,6 @@
 Like a cloud's controller, it removes a pod only LAG seconds after it has left the endpoints.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

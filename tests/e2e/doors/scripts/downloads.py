@@ -1,7 +1,5 @@
 """downloads.py ADDRESS HOST: keep slow downloads open for 45 s, and start broken ones again."""
 
-from __future__ import annotations
-
 import sys
 import time
 from contextlib import closing, suppress

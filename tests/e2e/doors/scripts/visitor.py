@@ -8,8 +8,6 @@ visitor.py expect ADDRESS HOST PATH ANSWER...
     Waits until it gets all these answers and no others, for two minutes at most.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import random

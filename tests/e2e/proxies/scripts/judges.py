@@ -6,8 +6,6 @@ of the ANSWERS different answers, which name the pods, and sends four requests a
 input ends, or after ten minutes, it prints each request's start and error as JSON.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket

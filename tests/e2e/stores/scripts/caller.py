@@ -3,8 +3,6 @@
 Prints "started", then "failed" at the first failure, and at last its calls and stalls as JSON.
 """
 
-from __future__ import annotations
-
 import json
 import select
 import sys

@@ -7,8 +7,6 @@ each was acknowledged and how many of those are missing (null if the store doesn
 It adds when writes failed, when its control stalled, and when PostgreSQL was slow to log it in.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

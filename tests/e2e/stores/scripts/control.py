@@ -1,7 +1,5 @@
 """A client's control: repeats something that is quick on a calm machine, and notes each delay."""
 
-from __future__ import annotations
-
 import hashlib
 import threading
 import time

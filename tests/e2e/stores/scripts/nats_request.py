@@ -1,7 +1,5 @@
 """Asks JetStream's API, and prints the answer: nats_request.py SUBJECT JSON."""
 
-from __future__ import annotations
-
 import json
 import sys
 

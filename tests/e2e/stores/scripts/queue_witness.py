@@ -4,8 +4,6 @@ It enqueues four jobs a second. A job is lost if it isn't done eight seconds aft
 seen without it. With REDELIVERY_SECONDS it gets that much longer, while the checks go on.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import secrets

@@ -1,7 +1,5 @@
 """A WSGI app whose /orders needs a dependency. STYLE says which, and how it is called."""
 
-from __future__ import annotations
-
 import os
 import socket
 
@@ -27,7 +25,7 @@ def app(environ, start_response):
             socket.gethostbyname("primary")
         elif environ["PATH_INFO"] == "/orders" and STYLE != "idle":
             count_orders()
-    except (OSError, psycopg2.Error):
+    except OSError, psycopg2.Error:
         status = "503 Service Unavailable"
     start_response(status, [("Content-Length", "0")])
     return []

@@ -1,7 +1,5 @@
 """Just enough of the protocols of Redis and NATS, so that the client needs no witness's driver."""
 
-from __future__ import annotations
-
 import json
 import secrets
 import socket

@@ -4,8 +4,6 @@ Taking a job removes it from the queue. At SIGTERM a careful worker finishes the
 and a hasty one exits.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """One application for gunicorn (wsgi) and for uvicorn (asgi). /slow takes three seconds."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 

@@ -1,7 +1,5 @@
 """grpcio_server.py exit|cancel|drain: what it does on SIGTERM. Slow takes three seconds."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -5,8 +5,6 @@ other. Prints "started" once all have had an answer. When its input ends, it pri
 start and error as JSON.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 import sys
