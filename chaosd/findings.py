@@ -7,7 +7,7 @@ from typing import Any
 
 from msgspec import Struct
 
-Manifest = Mapping[str, Any]
+type Manifest = Mapping[str, Any]
 
 
 class Finding(Struct, frozen=True, rename="camel", kw_only=True):

@@ -22,7 +22,7 @@ from functools import cache, lru_cache, partial
 from http.client import BadStatusLine, HTTPException, HTTPResponse
 from pathlib import Path
 from threading import Lock
-from typing import Any
+from typing import Any, override
 from urllib.parse import urlsplit
 
 import msgspec
@@ -51,9 +51,9 @@ _CERTIFICATE_ALERT = re.compile("ALERT.*(CERTIFICATE|UNKNOWN_CA)")
 UNREADABLE = (msgspec.MsgspecError, ValueError, RecursionError)
 """What decoding can raise. msgspec doesn't wrap the errors for deep nesting and invalid UTF-8."""
 
-Sink = Callable[[bytes], None]
+type Sink = Callable[[bytes], None]
 """Takes the body of an answer piece by piece. It may raise CallFailed to stop reading."""
-IsPrivate = Callable[[str, str], bool]
+type IsPrivate = Callable[[str, str], bool]
 """Takes a host and its IP address, like :func:`chaosd.cleartext.is_private`."""
 
 
@@ -340,9 +340,11 @@ class _DeadlineReader(io.RawIOBase):
         """Stand in for ``socket.makefile``, which ``HTTPResponse`` calls."""
         return io.BufferedReader(self)
 
+    @override
     def readable(self) -> bool:
         return True
 
+    @override
     def readinto(self, buffer: Any) -> int | None:
         left = self._deadline.left
         if left <= 0:
@@ -350,6 +352,7 @@ class _DeadlineReader(io.RawIOBase):
         self._connection.settimeout(left)
         return self._file.readinto(buffer)
 
+    @override
     def close(self) -> None:
         self._file.close()
         super().close()

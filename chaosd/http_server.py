@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any
+from typing import Any, override
 
 import uvicorn
 from starlette.types import ASGIApp
@@ -24,6 +24,7 @@ class Server(uvicorn.Server):
             with suppress(RuntimeError):  # it has ended
                 self._wake()
 
+    @override
     async def main_loop(self) -> None:
         """Wait for `end`."""
         loop = asyncio.get_running_loop()
@@ -39,6 +40,7 @@ class Server(uvicorn.Server):
         for _ in range(3):
             await asyncio.sleep(0)
 
+    @override
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Shut down as uvicorn does, then abort the connections that are still open."""
         await super().shutdown(sockets)

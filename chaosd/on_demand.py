@@ -2,16 +2,13 @@
 
 from collections.abc import Callable
 from threading import RLock
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 LOADING = RLock()
 """Held during a late import of chaosd's code. If two threads import parts of one package at once,
 Python can avoid a deadlock by giving one of them a half-initialized module."""
 
 
-class OnDemand(Generic[T]):
+class OnDemand[T]:
     """Calls ``build`` once, at the first call. If that raises, the next call tries again.
 
     ``build`` imports a feature and creates its objects. It must not wait for anything, because

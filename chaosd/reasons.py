@@ -9,7 +9,7 @@ the report calls it protected. ``make docs`` writes docs/reasons.md from the row
 import re
 from collections.abc import Mapping
 from enum import Enum, StrEnum, auto
-from typing import Self
+from typing import Self, override
 
 from msgspec import UNSET, Struct, UnsetType
 
@@ -113,6 +113,7 @@ class Reason(Struct, frozen=True, order=True, rename="camel"):
     is_single_on_purpose: bool | UnsetType = UNSET
     """True if the workload must not be told to add a replica. Otherwise the JSON lacks it."""
 
+    @override
     def __str__(self) -> str:
         """``code: detail``, as programs find it in JSON and in logs."""
         return f"{self.code}: {self.detail}" if self.detail else str(self.code)
@@ -140,7 +141,7 @@ class Reason(Struct, frozen=True, order=True, rename="camel"):
         return f"{self.facts.background.format(self.clause)} [{self.code}]"
 
 
-Reasons = tuple[Reason, ...]
+type Reasons = tuple[Reason, ...]
 
 
 def not_checked_here(subject: str, error: str) -> Reason:

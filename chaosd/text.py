@@ -5,6 +5,7 @@ import textwrap
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 from enum import StrEnum
+from typing import override
 from zoneinfo import ZoneInfo
 
 MAX_LINES = 100
@@ -18,6 +19,7 @@ class OpenEnum(StrEnum):
     """
 
     @classmethod
+    @override
     def _missing_(cls, value: object) -> OpenEnum | None:
         if not isinstance(value, str):
             return None

@@ -16,7 +16,7 @@ from email.utils import parsedate_to_datetime
 from functools import lru_cache, partial
 from operator import attrgetter
 from threading import Lock
-from typing import Any, Generic, Protocol, Self, TypeVar, cast
+from typing import Any, Protocol, Self, cast
 
 import msgspec
 from msgspec import Struct, StructMeta, field
@@ -32,11 +32,10 @@ from chaosd.calls import AnswerTooLarge, CallFailed, Expired, NotSent, Unanswere
 from chaosd.http import UNREADABLE, Reply
 from chaosd.k8s.meta import Object
 
-T = TypeVar("T")
-Body = Mapping[str, Any]
-Operations = Sequence[Mapping[str, Any]]
-Query = Sequence[tuple[str, str]]
-Observe = Callable[[str, str, str, float], None]
+type Body = Mapping[str, Any]
+type Operations = Sequence[Mapping[str, Any]]
+type Query = Sequence[tuple[str, str]]
+type Observe = Callable[[str, str, str, float], None]
 """Called for each request with verb, resource, status (or ``notSent``, ``unanswered``), seconds."""
 
 JSON = "application/json"
@@ -155,11 +154,11 @@ class Api:
         call = _Call("get", "version", "GET", "/version", self._timeout)
         return str(self._read(call, dict[str, Any]).get("gitVersion", ""))
 
-    def discover(self, path: str, into: type[T], accept: str = JSON) -> T:
+    def discover[T](self, path: str, into: type[T], accept: str = JSON) -> T:
         """Read a discovery document, such as ``/apis``. Every account may."""
         return self._read(_Call("get", "discovery", "GET", path, self._timeout, (), accept), into)
 
-    def get(
+    def get[T](
         self,
         resource: Resource,
         namespace: str | None,
@@ -183,7 +182,7 @@ class Api:
         call = _Call("get", resource.plural, "GET", path, seconds, accept=accept, subject=subject)
         return self._send_and_decode(call, into) if once else self._read(call, into)
 
-    def pages(
+    def pages[T](
         self,
         resource: Resource,
         namespace: str | None,
@@ -220,7 +219,7 @@ class Api:
             objects = ((_decode_answer(body, Selectable, "a list"), body) for body in bodies)
             yield RawPage(objects, page.metadata.remaining or 0)
 
-    def find(
+    def find[T](
         self, resource: Resource, namespace: str, name: str, into: type[T]
     ) -> tuple[str, T | None]:
         """Return a recent resourceVersion, and the object if it exists. Uses a list request."""
@@ -230,7 +229,7 @@ class Api:
         page: _Page[T] = self._read(call, _Page[into])  # type: ignore[valid-type]
         return page.metadata.version, next(iter(page.items or ()), None)
 
-    def changes(
+    def changes[T](
         self, resource: Resource, namespace: str, name: str, since: str, into: type[T]
     ) -> list[T]:
         """Return each state of one object after the resourceVersion ``since``.
@@ -256,7 +255,7 @@ class Api:
         except UNREADABLE as unreadable:
             raise Unanswered(f"can't read a watch of {resource.plural}: {unreadable}") from None
 
-    def ask(
+    def ask[T](
         self,
         resource: Resource,
         body: Body,
@@ -281,7 +280,7 @@ class Api:
         if (took := self.clock.boot() - began) > _MAX_DELAY:
             raise NotSent(f"the read just before it took {took:.0f} s")
 
-    def create(
+    def create[T](
         self,
         resource: Resource,
         namespace: str | None,
@@ -300,7 +299,7 @@ class Api:
         where = resource, namespace, of, subresource
         return self._write("create", "POST", where, body, into, JSON, timeout)
 
-    def patch(
+    def patch[T](
         self,
         resource: Resource,
         namespace: str | None,
@@ -329,7 +328,7 @@ class Api:
         where = resource, namespace, name, ""
         self._write("delete", "DELETE", where, options, msgspec.Raw, JSON, timeout)
 
-    def _iterate_pages(self, call: _Call, into: type[T], limit: int) -> Iterator[_Page[T]]:
+    def _iterate_pages[T](self, call: _Call, into: type[T], limit: int) -> Iterator[_Page[T]]:
         page_type: type[_Page[T]] = _Page[into]  # type: ignore[valid-type]
         token = ""
         expired = 0
@@ -356,7 +355,7 @@ class Api:
             if not token:
                 return
 
-    def _read(self, call: _Call, into: type[T]) -> T:
+    def _read[T](self, call: _Call, into: type[T]) -> T:
         cache = self._cache
         retry = self._retry
         if cache is None or call.body is not None:
@@ -387,7 +386,7 @@ class Api:
             return recent.get_or_read(call.resource, key, partial(read_list_or, ask_once))
         return cache.get_or_read(call.resource, key, partial(read_list_or, ask_server))
 
-    def _write(
+    def _write[T](
         self,
         verb: str,
         method: str,
@@ -414,7 +413,7 @@ class Api:
         )
         return self._send_and_decode(call, into)
 
-    def _send_and_decode(self, call: _Call, into: type[T]) -> T:
+    def _send_and_decode[T](self, call: _Call, into: type[T]) -> T:
         """Send a request once. A response that can't be decoded counts as Unanswered."""
         body = self._send(call)
         if into is msgspec.Raw:
@@ -471,7 +470,7 @@ class _WatchEvent(Struct):
     object: msgspec.Raw
 
 
-class _Page(Struct, Generic[T]):
+class _Page[T](Struct):
     metadata: _ListMeta
     items: list[T] | None = None
 
@@ -481,7 +480,7 @@ _TIME_OUT_OF_RANGE = re.compile(rb'": ?"(?:(0000|-0001)|10000)-[-0-9T:.]{1,30}Z"
 """The API server takes the year 0, and a time zone can move a time to the year -1 or 10000."""
 
 
-def decode(body: bytes, into: type[T]) -> T:
+def decode[T](body: bytes, into: type[T]) -> T:
     """Decode an answer of the API server. Raises MsgspecError.
 
     A time that Python can't hold becomes the nearest one that it can, and what is nested too deeply
@@ -497,7 +496,7 @@ def decode(body: bytes, into: type[T]) -> T:
         raise msgspec.ValidationError(str(error)) from None
 
 
-def _decode_answer(body: bytes, into: type[T], request: str) -> T:
+def _decode_answer[T](body: bytes, into: type[T], request: str) -> T:
     try:
         return decode(body, into)
     except msgspec.MsgspecError as error:
@@ -562,7 +561,7 @@ class _ReadCache:
     def _count(self) -> int:
         return self._objects.total()
 
-    def get_or_read(self, resource: str, key: Hashable, read: Callable[[], T]) -> T:
+    def get_or_read[T](self, resource: str, key: Hashable, read: Callable[[], T]) -> T:
         """Return or raise the cached result for ``key``; call ``read`` if there is none."""
         result = self._results.get(key)
         if result is None:

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from http import HTTPStatus
 from itertools import chain, islice, product
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -30,9 +30,7 @@ from chaosd.k8s.workloads import WORKLOADS, Workload, WorkloadSpec, known_by_nam
 from chaosd.ledger.ledger import Victim
 from chaosd.reasons import Code, Reason
 
-A = TypeVar("A")
-T = TypeVar("T", bound=Object)
-PodPages = Iterator[Sequence[Pod]]
+type PodPages = Iterator[Sequence[Pod]]
 Json = dict[str, Any]
 
 FENCED = "chaosd.io/fenced"
@@ -73,7 +71,7 @@ class ClusterClient:
         self._api = api
         self._discovery = Discovery(api)
 
-    def _get(
+    def _get[A](
         self, resource: resources.Resource, namespace: str | None, name: str, into: type[A]
     ) -> A | None:
         """Read one object; None if it doesn't exist."""
@@ -82,7 +80,7 @@ class ClusterClient:
         except NotFound:
             return None
 
-    def _list_unique(
+    def _list_unique[T: Object](
         self,
         resource: resources.Resource,
         namespace: str | None,

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any
+from typing import Any, override
 
 import msgspec
 
@@ -120,11 +120,13 @@ class LeaseDocument(LedgerDocument):
     resource = resources.LEASES
     name = LEASE_NAME
 
+    @override
     def _content(self, text: str, before: str) -> dict[str, Any]:
         spec: dict[str, Any] = msgspec.json.decode(text, type=dict[str, Any])
         old: dict[str, Any] = msgspec.json.decode(before or "{}", type=dict[str, Any])
         # A merge patch removes only what it names with null.
         return {"spec": {**dict.fromkeys(old), **spec}}
 
+    @override
     def _text(self, item: _Stored) -> str:
         return msgspec.json.encode(item.spec or {}).decode()

@@ -1,6 +1,7 @@
 """Turn the API server's error responses into exceptions."""
 
 import re
+from typing import override
 
 import msgspec
 from msgspec import Struct
@@ -37,6 +38,7 @@ class _Cause(Struct):
     message: str = ""
     field: str = ""
 
+    @override
     def __str__(self) -> str:
         return ": ".join(part for part in (self.reason, self.field, self.message) if part)
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import PurePosixPath
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import msgspec
 from msgspec import Meta, Struct
@@ -13,7 +13,6 @@ from chaosd.api_client.cluster import Json
 from chaosd.calls import NotFound
 from chaosd.k8s.meta import Object, Record, without_null
 
-T = TypeVar("T")
 _NAME_LABEL = "app.kubernetes.io/name"
 _FILE = "chaosd.yaml"
 
@@ -166,7 +165,7 @@ def _find_mounted(
     raise NotInstalled(f"chaosd's Deployment {place} has no {file} in {searched}")
 
 
-def _decode(manifest: Json, record: type[T], what: str) -> T:
+def _decode[T](manifest: Json, record: type[T], what: str) -> T:
     try:
         return msgspec.convert(without_null(manifest), record)
     except msgspec.ValidationError as error:

@@ -7,7 +7,7 @@ times a plugin out. https://kubernetes.io/docs/reference/config-api/kubeconfig.v
 import base64
 import re
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import quote, urlsplit
 
 import msgspec
@@ -17,8 +17,6 @@ from yaml.reader import ReaderError
 from chaosd.api_client.kubeconfig_yaml import NOT_YAML, load_yaml
 from chaosd.api_client.oidc import OidcConfig
 from chaosd.k8s.meta import without_null
-
-T = TypeVar("T")
 
 
 class KubeconfigError(ValueError):
@@ -212,7 +210,7 @@ def _make_paths_absolute(entry: ClusterEntry | UserEntry, folder: Path) -> None:
         entry.exec.command = str(folder / entry.exec.command)
 
 
-def convert_to(value: Any, type_: type[T], what: str = "") -> T:
+def convert_to[T](value: Any, type_: type[T], what: str = "") -> T:
     """Convert a value to a type. As in Go, null counts as absent."""
     try:
         return msgspec.convert(without_null(value), type_)

@@ -12,7 +12,7 @@ from contextlib import ExitStack, suppress
 from http import HTTPStatus
 from pathlib import Path
 from tempfile import NamedTemporaryFile
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import quote_plus, urlencode
 
 import msgspec
@@ -25,9 +25,8 @@ from chaosd.http import UNREADABLE, Reply, printable_line, url_origin
 
 _EXPIRY_MARGIN = 10.0
 """Seconds before its expiry from which a token isn't sent any more."""
-_T = TypeVar("_T")
 
-Send = Callable[[str, Mapping[str, str], bytes | None], Reply]
+type Send = Callable[[str, Mapping[str, str], bytes | None], Reply]
 """Sends a request to the identity provider: URL, headers, and the body of a POST (None: a GET)."""
 
 
@@ -116,7 +115,7 @@ def _request_tokens(config: OidcConfig, endpoint: str, send: Send) -> Reply:
     return send(endpoint, headers, urlencode(form).encode())
 
 
-def _read(reply: Reply, kind: type[_T], url: str) -> _T:
+def _read[T](reply: Reply, kind: type[T], url: str) -> T:
     if reply.status == HTTPStatus.OK:
         with suppress(*UNREADABLE):
             return msgspec.json.decode(reply.body, type=kind)

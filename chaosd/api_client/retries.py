@@ -3,7 +3,6 @@
 import random
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from msgspec import Struct
 
@@ -18,7 +17,6 @@ from chaosd.calls import (
 )
 from chaosd.interfaces import Clock
 
-T = TypeVar("T")
 _TRANSIENT = NotSent | Unanswered | ServerFault | TooManyRequests
 """After these errors, the same read may succeed a moment later."""
 
@@ -36,7 +34,7 @@ class RetryPolicy(Struct, frozen=True):
     pace: float = 1.0
 
 
-def with_retries(read: Callable[[], T], policy: RetryPolicy, clock: Clock) -> T:
+def with_retries[T](read: Callable[[], T], policy: RetryPolicy, clock: Clock) -> T:
     """Call ``read``, and retry after transient failures. Raises the last failure."""
     started = clock.boot()
     wait = policy.wait

@@ -21,7 +21,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from http import HTTPStatus
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 from urllib.parse import unquote, urlencode, urlsplit
 
 import urllib3
@@ -75,6 +75,7 @@ class ClusterAddress(Struct, frozen=True):
     server: str
     context: str
 
+    @override
     def __str__(self) -> str:
         how = f"context {self.context}" if self.context else "service account"
         return f"{self.server} ({how})"

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from importlib import import_module
 from inspect import getdoc
 from keyword import iskeyword
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 import typer
 from typer.core import TyperCommand
@@ -136,12 +136,15 @@ class LazyCommands(Mapping[str, Any]):
     def __init__(self) -> None:
         self._built: dict[str, Any] = {}
 
+    @override
     def __iter__(self) -> Iterator[str]:
         return iter(COMMANDS)
 
+    @override
     def __len__(self) -> int:
         return len(COMMANDS)
 
+    @override
     def __getitem__(self, name: str) -> Any:
         if name not in self._built:
             self._built[name] = _build_command(name, COMMANDS[name])

@@ -6,7 +6,7 @@ never gets to the end of ``run`` counts as a failed drill.
 
 from collections.abc import Callable
 from datetime import timedelta
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import typer
 
@@ -21,7 +21,6 @@ from chaosd.restore.check import Request, check_backup
 from chaosd.restore.programs import find_programs_of_sidecar
 from chaosd.victims.etcd.drill.record import DrillRecord
 
-T = TypeVar("T")
 _RETRY_SECONDS = 60
 _MAX_SIDECAR_WAIT_SECONDS = 60
 
@@ -75,7 +74,7 @@ def run(  # noqa: PLR0913, PLR0917 - the command's options
     raise typer.Exit(backup.choose_exit_code(result))
 
 
-def _retry(call: Callable[[], T]) -> T:
+def _retry[T](call: Callable[[], T]) -> T:
     return poll(call, lambda _: None, _RETRY_SECONDS)
 
 

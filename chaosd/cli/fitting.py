@@ -3,22 +3,21 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from heapq import nlargest
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from chaosd.text import MAX_LINES
 
-T = TypeVar("T")
-Fields = Mapping[str, Any]
+type Fields = Mapping[str, Any]
 
 
-class Some(NamedTuple, Generic[T]):
+class Some[T](NamedTuple):
     """The part of a list that is shown, and the number of the others."""
 
     shown: Sequence[T]
     more: int
 
 
-def keep_worst(items: Sequence[T], most: int | None, badness: Callable[[T], float]) -> Some[T]:
+def keep_worst[T](items: Sequence[T], most: int | None, badness: Callable[[T], float]) -> Some[T]:
     """Keep the ``most`` worst items, in their order. Of equal ones, the first are kept."""
     if most is None:
         return Some(items, 0)

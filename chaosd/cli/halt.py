@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import timedelta
-from typing import Annotated
+from typing import Annotated, override
 
 import typer
 
@@ -96,12 +96,15 @@ class _TargetsOnDemand(Mapping[TargetKind, Target]):
     def __init__(self, session: Session) -> None:
         self._session = session
 
+    @override
     def __getitem__(self, kind: TargetKind) -> Target:
         return self._session.connection.targets[kind]
 
+    @override
     def __iter__(self) -> Iterator[TargetKind]:
         return iter(self._session.connection.targets)
 
+    @override
     def __len__(self) -> int:
         return len(self._session.connection.targets)
 

@@ -1,6 +1,6 @@
 """Commands that correct a command line, and whose help shows no ``<bool>`` after a flag."""
 
-from typing import Any
+from typing import Any, override
 
 from typer.core import TyperCommand, TyperGroup, TyperOption
 
@@ -14,6 +14,7 @@ INSPECT = "Inspect"
 class Command(TyperCommand):
     """A single command."""
 
+    @override
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Parse the command's options and arguments. Raises UsageError."""
         if ctx.resilient_parsing:
@@ -27,6 +28,7 @@ class Command(TyperCommand):
             raise UsageError(describe_extra_arguments(ctx, extra))
         return []
 
+    @override
     def invoke(self, ctx: Any) -> Any:
         """Run the command."""
         try:
@@ -34,6 +36,7 @@ class Command(TyperCommand):
         except OtherCommandMeant as error:
             raise UsageError(f"{error}. Run: {retype(ctx, error.changes)}") from None
 
+    @override
     def format_help(self, ctx: Any, formatter: Any) -> None:
         """Print the help."""
         _hide_flag_types(self.get_params(ctx))
@@ -43,6 +46,7 @@ class Command(TyperCommand):
 class Group(TyperGroup):
     """A command with subcommands."""
 
+    @override
     def format_help(self, ctx: Any, formatter: Any) -> None:
         """Print the help."""
         _hide_flag_types(self.get_params(ctx))

@@ -2,7 +2,7 @@
 
 import sys
 from collections.abc import Callable, Iterator
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import msgspec
 import typer
@@ -34,7 +34,6 @@ from chaosd.ledger.packing import to_json
 from chaosd.ledger.store import MAX_BYTES
 from chaosd.text import MAX_LINES, escape_controls, several
 
-T = TypeVar("T")
 _MAX_TRIES = 5
 _MAX_LOST_LINES = 20
 _MAX_PART_BYTES = 300
@@ -255,7 +254,7 @@ def _confirm(question: str, *, yes: bool) -> None:
         raise Failed("nothing was changed")
 
 
-def _retry_on_conflict(change: Callable[[], T]) -> T:
+def _retry_on_conflict[T](change: Callable[[], T]) -> T:
     """A daemon may write first. Then its ledger is inspected, and the question is asked again."""
     for _ in range(_MAX_TRIES):
         try:

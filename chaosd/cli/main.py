@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Annotated, Any
+from typing import Annotated, Any, override
 
 import typer
 
@@ -32,6 +32,7 @@ _READ_ONLY_COMMANDS = frozenset(name for name, entry in COMMANDS.items() if entr
 class Commands(Group):
     """Turns expected errors into a message and an exit code. A bug keeps its traceback."""
 
+    @override
     def invoke(self, ctx: typer.Context) -> Any:  # type: ignore[override]
         """Run the command that was given."""
         try:
@@ -60,6 +61,7 @@ class _ChaosdCommands(Commands):
         options["commands"] = LazyCommands()
         super().__init__(**options)
 
+    @override
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Parse the command line, with the habits of kubectl's users."""
         try:
@@ -69,17 +71,20 @@ class _ChaosdCommands(Commands):
             raise typer.Exit(EXIT_USAGE) from None
         return super().parse_args(ctx, words)
 
+    @override
     def list_commands(self, ctx: Any) -> list[str]:
         """Return the names of the commands, without loading them."""
         del ctx
         return [*COMMANDS]
 
+    @override
     def format_help(self, ctx: Any, formatter: Any) -> None:
         """Print the help, without loading the commands that it lists."""
         with self._outlined():
             super().format_help(ctx, formatter)
         typer.echo(f" The manual, which messages cite as docs/, is in {find_manual()}")
 
+    @override
     def shell_complete(self, ctx: Any, incomplete: str) -> list[Any]:
         """Complete a command's name, without loading the commands."""
         with self._outlined():

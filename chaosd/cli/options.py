@@ -2,14 +2,11 @@
 
 import math
 from pathlib import Path
-from typing import Annotated, Literal, TypeVar
+from typing import Annotated, Literal
 
 import typer
 
 from chaosd import duration
-
-T = TypeVar("T")
-
 
 FILE_VARIABLE = "CHAOSD_FILE"
 """The image sets it, so that commands in the pod need no path."""
@@ -17,7 +14,7 @@ STDIN = Path("-")
 """The file name with which `chaosd check` reads standard input."""
 
 
-def not_empty(context: typer.Context, parameter: typer.CallbackParam, value: T) -> T:
+def not_empty[T](context: typer.Context, parameter: typer.CallbackParam, value: T) -> T:
     """Reject an empty name on the command line.
 
     It usually comes from an unset shell variable, and must not turn one policy into all of them.

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Self
+from typing import Any, Self, override
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.calls import CallFailed
@@ -140,6 +140,7 @@ class _PacedServerClock(ServerClock):
         super().__init__(paced.now, paced.elapsed, paced.speed)
         self._paced = paced
 
+    @override
     def real(self, seconds: float) -> float:
         """Convert at the present pace."""
         return seconds / self._paced.pace
@@ -162,6 +163,7 @@ class _Installed(FileSettings):
         scenarios.workload(cluster, "deployments.apps", NAMESPACE, "chaosd", replicas=0, **details)
         scenarios.add(cluster, "configmaps", NAMESPACE, _CONFIG, {"data": {}})
 
+    @override
     def load(self) -> Loaded:
         """Copy the file into the ConfigMap, then load it."""
         with suppress(UnicodeDecodeError):

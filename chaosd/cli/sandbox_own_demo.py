@@ -3,6 +3,7 @@
 import io
 from datetime import timedelta
 from threading import Event
+from typing import override
 
 from chaosd.cli.output import Failed, say
 from chaosd.cli.sandbox import SPEED, Stage
@@ -33,6 +34,7 @@ class Commentary(Reporter):
         self.is_over = False
         self._told = set[str]()
 
+    @override
     def attempted(
         self, policy: str, target: str, action_id: str, result: str, reasons: Reasons
     ) -> None:
@@ -41,6 +43,7 @@ class Commentary(Reporter):
         if result == SKIPPED:
             self._print(f"{policy}: {next(iter(describe_refusal(reasons)), 'nothing killed')}")
 
+    @override
     def settled(self, intent: Intent) -> None:
         """Print the result of a kill."""
         super().settled(intent)
@@ -53,6 +56,7 @@ class Commentary(Reporter):
         else:
             self._print(f"{intent.policy}: {intent.result} {victim}: {intent.detail}")
 
+    @override
     def judged(self, intent: Intent) -> None:
         """Print the verdict."""
         super().judged(intent)
@@ -63,6 +67,7 @@ class Commentary(Reporter):
             self._print(f"{intent.workload}: {intent.verdict.word}: {intent.cause or intent.seen}")
         self.recoveries += intent.verdict is Verdict.RECOVERED  # last: this may end the demo
 
+    @override
     def stepped(self, intent: Intent, what: str, **fields: object) -> None:
         """Print what was measured."""
         super().stepped(intent, what, **fields)

@@ -17,7 +17,7 @@ from contextlib import suppress
 from datetime import datetime
 from functools import cached_property, wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.api_client.cluster import ClusterClient
@@ -58,7 +58,6 @@ if TYPE_CHECKING:
     from chaosd.daemon.wiring import Connection
     from chaosd.kill.state import StrayTaint
 
-T = TypeVar("T")
 _POLL_SECONDS = 0.5
 
 
@@ -387,7 +386,7 @@ def escape_unprintable_output() -> None:
         sys.stdout.reconfigure(errors="backslashreplace")
 
 
-def poll(step: Callable[[], T], describe_wait: Callable[[T], str | None], timeout: float) -> T:
+def poll[T](step: Callable[[], T], describe_wait: Callable[[T], str | None], timeout: float) -> T:
     """Repeat ``step`` until ``describe_wait`` returns nothing, or ``timeout`` seconds pass.
 
     Prints what it waits for whenever that changes. Retries failed calls, unless the error is

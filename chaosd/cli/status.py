@@ -29,7 +29,7 @@ _STRAY_SCAN_SECONDS = 30.0
 """To find stray nodes, all nodes have to be listed."""
 
 Watch = Annotated[bool, typer.Option("--watch", "-w", help="Update it every 2 seconds.")]
-FindStrays = Callable[[], Sequence[StrayTaint]]
+type FindStrays = Callable[[], Sequence[StrayTaint]]
 
 
 @command

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Annotated
+from typing import Annotated, override
 
 from chaosd.config import types
 from chaosd.config.headers import Header, check_headers
@@ -59,6 +59,7 @@ class EtcdBackup(Keys):
     headers: tuple[Header, ...] = ()
     """With `prometheus`: more HTTP headers, such as `X-Scope-OrgID` for Mimir."""
 
+    @override
     def mistakes(self) -> Mistakes:
         yield from check_headers(self.headers, self.bearer_token_file)
         keys = {"tls": self.tls, "bearerTokenFile": self.bearer_token_file, "headers": self.headers}

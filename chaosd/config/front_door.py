@@ -3,7 +3,7 @@
 import re
 from dataclasses import dataclass
 from ipaddress import ip_network
-from typing import Annotated
+from typing import Annotated, override
 
 from chaosd.config import types
 from chaosd.config.types import Keys, Mistakes, OrBare
@@ -68,6 +68,7 @@ class FrontDoor(Keys):
     ports: Annotated[tuple[types.Port, ...], OrBare(has_numbers=True)] = (80, 443)
     """The ports that may be called."""
 
+    @override
     def mistakes(self) -> Mistakes:
         for key in ("classes", "addresses", "ports"):
             if not getattr(self, key):

@@ -2,7 +2,7 @@
 
 import re
 from dataclasses import dataclass
-from typing import Annotated
+from typing import Annotated, override
 
 from chaosd.config import types
 from chaosd.config.types import Keys, Mistakes, one_of
@@ -27,6 +27,7 @@ class Header(Keys):
     value_file: types.FilePath | None = None
     """A file with its value, read again for each request. The value is never logged."""
 
+    @override
     def mistakes(self) -> Mistakes:
         name = self.name.lower()
         if name in _RESERVED:

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import StrEnum
 from fnmatch import fnmatchcase
-from typing import Annotated, Any, Literal, get_args
+from typing import Annotated, Any, Literal, get_args, override
 
 from chaosd.config import types
 from chaosd.config.backup import EtcdBackup, RestoreDrill, SnapshotInterval
@@ -102,6 +102,7 @@ class WeeklyKeys(Keys):
     to: types.End
     """The end time (exclusive). If it is before `from`, the window ends on the next day."""
 
+    @override
     def mistakes(self) -> Mistakes:
         return _check_length(self.from_, self.to)
 
@@ -121,6 +122,7 @@ class MonthlyKeys(Keys):
         """The rule."""
         return Monthly(self.days, self.from_ or 0, 86_400 if self.to is None else self.to, name)
 
+    @override
     def mistakes(self) -> Mistakes:
         rule = self.rule()
         return _check_length(rule.start, rule.end)
@@ -147,6 +149,7 @@ class DatesKeys(Keys):
         has_time = isinstance(self.first, datetime) or isinstance(self.last, datetime)
         return (Period if has_time else Dates)(self.first, self.last, name)
 
+    @override
     def mistakes(self) -> Mistakes:
         rule = self.rule()
         if (self.first.year == EACH_YEAR) != (self.last.year == EACH_YEAR):
@@ -175,6 +178,7 @@ class HolidaysKeys(Keys):
     """The ISO 3166-2 code of a state or region, like `BE` or `ENG`. Without it, a `deny` rule
     also covers the holidays that at least half of the regions keep. `none`: only national ones."""
 
+    @override
     def mistakes(self) -> Mistakes:
         try:
             check_holidays(self.country, self.subdivision)
@@ -230,6 +234,7 @@ class WindowKeys(Keys):
     deny: tuple[AnyRule, ...] = ()
     """Closed while any of these rules applies, whatever `allow` says."""
 
+    @override
     def mistakes(self) -> Mistakes:
         if self.allow == ():
             yield ("allow",), EMPTY_ALLOW
@@ -260,6 +265,7 @@ class ScheduleKeys(Keys):
     """With `meanTimeBetweenKills`: the shortest time between two kills of a workload. At least
     `deadline` + `cooldown`, which is also the default."""
 
+    @override
     def mistakes(self) -> Mistakes:
         if self.jitter is not None and self.every is None:
             yield ("jitter",), "only works with every: remove it"
@@ -393,6 +399,7 @@ class LeaderKeys(Keys):
     labels: types.Labels | None = None
     """Labels that only the running leader has, like `role=primary`."""
 
+    @override
     def mistakes(self) -> Mistakes:
         if self.labels is not None and not self.labels:
             yield ("labels",), "empty, so every pod would lead: write labels such as role=primary"
@@ -520,6 +527,7 @@ class EtcdPods(Keys):
     scheme: Literal["https", "http"] = "https"
     """`http` is for members without TLS."""
 
+    @override
     def mistakes(self) -> Mistakes:
         if not self.labels:
             reason = "empty, so every pod of the namespace would count as a member"
@@ -542,6 +550,7 @@ class TlsFiles(Keys):
     server_name: types.HostName = ""
     """The name that the servers' certificates must have. By default the host in the URL."""
 
+    @override
     def mistakes(self) -> Mistakes:
         if bool(self.cert) != bool(self.key):
             missing, present = ("key", "cert") if self.cert else ("cert", "key")
@@ -563,6 +572,7 @@ class EtcdAuth(Keys):
     password_file: types.FilePath
     """A file with only the password, read at each sign-in."""
 
+    @override
     def mistakes(self) -> Mistakes:
         if not self.password_file:
             yield ("passwordFile",), "empty: write the absolute path of the file with the password"
@@ -605,6 +615,7 @@ class EtcdCluster(Keys):
     """How often chaosd [verifies a snapshot](etcd-backups.md#snapshot-checks), at least `1m`. No
     member is taken down if the last check failed."""
 
+    @override
     def mistakes(self) -> Mistakes:
         yield from _check_tls(self.tls, *self.endpoints, self.pods.scheme if self.pods else "")
         if self.nodes not in ((), NO_NODE) and len(self.nodes) != len(self.endpoints):
@@ -642,6 +653,7 @@ class Prometheus(Keys):
     headers: tuple[Header, ...] = ()
     """More HTTP headers, such as `X-Scope-OrgID` for Mimir."""
 
+    @override
     def mistakes(self) -> Mistakes:
         yield from check_headers(self.headers, self.bearer_token_file)
         yield from _check_tls(self.tls, self.url)
@@ -664,6 +676,7 @@ class Alertmanager(Keys):
     headers: tuple[Header, ...] = ()
     """More HTTP headers, such as `X-Scope-OrgID` for Mimir."""
 
+    @override
     def mistakes(self) -> Mistakes:
         yield from check_headers(self.headers, self.bearer_token_file)
         yield from _check_tls(self.tls, self.url)
@@ -697,6 +710,7 @@ class Probe(Keys):
     """What a failure during or after a kill does, besides being recorded: `pause` the policy, or
     `halt` all kills until `chaosd resume`."""
 
+    @override
     def mistakes(self) -> Mistakes:
         yield from check_headers(self.headers, self.bearer_token_file)
         keys = {"tls": self.tls, "bearerTokenFile": self.bearer_token_file, "headers": self.headers}

@@ -2,7 +2,7 @@
 
 import re
 from dataclasses import dataclass
-from typing import Annotated
+from typing import Annotated, override
 
 from chaosd.config import types
 
@@ -28,6 +28,7 @@ class Take:
         """How many pods that is. A percentage is rounded down, but is at least one pod."""
         return max(1, replicas * self.amount // 100) if self.is_percent else self.amount
 
+    @override
     def __str__(self) -> str:
         if self.is_all:
             return _ALL

@@ -27,9 +27,9 @@ from chaosd.schedule.windows import check_holidays
 from chaosd.schedule.zones import parse_zone
 from chaosd.text import OpenEnum, closest_match
 
-KeyPath = tuple[str | int, ...]
+type KeyPath = tuple[str | int, ...]
 """The path to a value: map keys and list indexes. ``()`` is the entire file."""
-Mistakes = Iterable[tuple[KeyPath, str]]
+type Mistakes = Iterable[tuple[KeyPath, str]]
 """Errors, each as a key path and a message that says what to write instead."""
 Schema = Any
 """A pydantic core schema or a JSON schema. Both are plain data."""

@@ -18,7 +18,7 @@ from chaosd.risks.night import NightlyScanner
 if TYPE_CHECKING:
     from chaosd.daemon.web_routes import Web
 
-Step = Callable[[], datetime]
+type Step = Callable[[], datetime]
 _POLL_SECONDS = 3.0
 _ADDRESS_POLL_SECONDS = 20.0
 

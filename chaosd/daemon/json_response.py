@@ -1,6 +1,7 @@
 """Sends an answer of the API as JSON."""
 
 from collections.abc import Iterator
+from typing import override
 
 from msgspec import Raw
 from msgspec.json import encode
@@ -22,6 +23,7 @@ class _UninterruptedStream(StreamingResponse):
     A cancelled stream would keep its report in memory until the next full garbage collection.
     """
 
+    @override
     async def __call__(self, _scope: Scope, _receive: Receive, send: Send) -> None:
         await self.stream_response(send)
 

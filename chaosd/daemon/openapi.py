@@ -16,7 +16,7 @@ _DESCRIPTION = (
     "What the status page shows, as JSON. It is read-only and has no login of its own. "
     "Later releases may add fields and values, so ignore unknown ones."
 )
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 
 class Problem(Struct, frozen=True):

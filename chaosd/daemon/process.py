@@ -4,7 +4,6 @@ from collections.abc import Callable, Mapping
 from datetime import datetime
 from functools import partial
 from threading import Lock, Thread
-from types import MappingProxyType
 
 from chaosd.daemon.config_lag import LagWatch
 from chaosd.daemon.etcd_watch import EtcdWatch
@@ -48,7 +47,7 @@ class Process:
         context: Context,
         connection: Connection,
         grace: float = GRACE,
-        watchers: Mapping[str, Callable[[], datetime]] = MappingProxyType({}),
+        watchers: Mapping[str, Callable[[], datetime]] = frozendict(),
     ) -> None:
         self.context = context
         self._connection = connection

@@ -6,7 +6,7 @@ The description of a parameter says what is expected, in errors and in the OpenA
 from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from http import HTTPStatus
-from typing import Annotated, Any, Literal, TypeVar, get_args, get_origin
+from typing import Annotated, Any, Literal, get_args, get_origin
 
 import msgspec
 from msgspec import Meta, Struct, field
@@ -25,7 +25,6 @@ _MAX_POLICIES_NAMED = 10
 YEARS = range(1971, 2199)
 _DEFAULT_RANGE = timedelta(days=31)
 _MAX_RANGE = timedelta(days=400)
-_Query = TypeVar("_Query", bound=Struct)
 
 _Policy = Annotated[str, Meta(max_length=63, description="the name of a policy")]
 _Result = Annotated[Result, Meta(description=f"one of {', '.join(Result)}")]
@@ -166,7 +165,7 @@ class BadQuery(HTTPException):
         super().__init__(HTTPStatus.UNPROCESSABLE_ENTITY, detail or "; ".join(sentences))
 
 
-def read_query(query_type: type[_Query], parameters: QueryParams) -> _Query:
+def read_query[Query: Struct](query_type: type[Query], parameters: QueryParams) -> Query:
     """Read a query. Empty and unknown parameters are ignored. Raises BadQuery."""
     values: dict[str, Any] = {}
     errors: list[ParameterError] = []

@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Sequence
 from email.utils import formatdate
 from functools import partial
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast, override
 
 from starlette.applications import Starlette
 from starlette.concurrency import run_in_threadpool
@@ -171,6 +171,7 @@ class _Connection(H11Protocol):
         self._opened = self.loop.time()
         self._timers: list[asyncio.TimerHandle] = []
 
+    @override
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
         super().connection_made(transport)
         self._restart_timers()
@@ -183,11 +184,13 @@ class _Connection(H11Protocol):
             connections.discard(oldest)
             oldest.transport.abort()
 
+    @override
     def on_response_complete(self) -> None:
         if not self.transport.is_closing():
             self._restart_timers()
         super().on_response_complete()
 
+    @override
     def connection_lost(self, exc: Exception | None) -> None:
         # On Python 3.11, `abort` raises if the transport was closed with data left to send.
         self._cancel_timers()

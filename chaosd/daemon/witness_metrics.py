@@ -31,7 +31,7 @@ _NAME_LABEL = "__name__"
 _OK = 'operations_total{result="ok"}'
 _OUTAGE = "outage_seconds_total"
 
-_Series = Mapping[str, Sequence[float]]
+type _Series = Mapping[str, Sequence[float]]
 
 
 class GarbledError(ValueError):

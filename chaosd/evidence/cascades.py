@@ -47,7 +47,7 @@ _FIX_HUNG_CALLER = (
 _SPARES = "chaosd repeats such a kill only after a change to either, or `chaosd forgive`."
 _HARMLESS = Bystanders(watched=1)
 """Stands for every kill that hurt nobody, to save memory."""
-_Nouns = tuple[str, str]
+type _Nouns = tuple[str, str]
 """The name of a kind of failure, in the singular and the plural."""
 _READINESS_TIMEOUT = 2.0
 """Seconds that an API server's readiness check waits for etcd (``--etcd-readycheck-timeout``)."""

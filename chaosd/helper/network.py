@@ -10,7 +10,7 @@ from pathlib import Path
 from chaosd.helper.members import read_member
 from chaosd.helper.processes import Gone, Refused, list_pids
 
-Address = IPv4Address | IPv6Address
+type Address = IPv4Address | IPv6Address
 
 _CLONE_NEWNET = 0x40000000
 _PR_SET_NO_NEW_PRIVS = 38

@@ -31,7 +31,7 @@ from dataclasses import dataclass
 
 from chaosd.helper.sockets import Connection, Peer
 
-Summary = dict[str, object]
+type Summary = dict[str, object]
 
 MAX_CONNECTIONS = 25_000
 MAX_PEERS = 1000

@@ -7,7 +7,7 @@ from datetime import UTC, date, datetime, time, timedelta
 from enum import Enum, auto
 from heapq import nlargest
 from itertools import islice
-from typing import Self
+from typing import Self, override
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct, field
@@ -48,6 +48,7 @@ class Place(Struct, frozen=True):
     kind: str = ""
     name: str = ""
 
+    @override
     def __str__(self) -> str:
         return "/".join(filter(None, (self.namespace, self.kind, self.name)))
 

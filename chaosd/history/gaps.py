@@ -20,7 +20,7 @@ RECORDS_LOST = "records were lost"
 _LATE_KILL = timedelta(minutes=1)
 """How long after the ledger was lost a kill that it had reserved may still land."""
 _MAX_GAPS = 20
-Span = tuple[datetime, datetime]
+type Span = tuple[datetime, datetime]
 
 
 class Gap(Struct, frozen=True):

@@ -5,7 +5,7 @@ import zlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from datetime import UTC, date, datetime, time, timedelta
 from itertools import chain
-from typing import Annotated, TypeVar
+from typing import Annotated
 from zoneinfo import ZoneInfo
 
 import msgspec
@@ -341,7 +341,7 @@ def add_to_totals(kills: Iterable[Kill], before: Mapping[str, Sum]) -> dict[str,
     return sums
 
 
-DayCounts = dict[date, dict[str, int]]
+type DayCounts = dict[date, dict[str, int]]
 """Kills by day and policy."""
 
 
@@ -448,7 +448,6 @@ def with_days(sums: Sums, kills: Iterable[Kill], now: datetime, zone: str) -> Su
 _HEADER_DECODER = msgspec.json.Decoder(_Header)
 _KILL_DECODER = msgspec.json.Decoder(Kill)
 _SUMS_DECODER = msgspec.json.Decoder(Sums)
-_T = TypeVar("_T")
 
 
 class Piece(Struct, frozen=True):
@@ -538,7 +537,7 @@ def _check_version(version: int) -> None:
         raise NewerHistory(f"a newer chaosd wrote it (version {version})")
 
 
-def _decode(decoder: msgspec.json.Decoder[_T], text: str) -> _T:
+def _decode[T](decoder: msgspec.json.Decoder[T], text: str) -> T:
     try:
         return decoder.decode(text)
     except (ValueError, RecursionError) as error:

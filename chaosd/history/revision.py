@@ -12,7 +12,7 @@ from chaosd.k8s.meta import Record
 from chaosd.k8s.workloads import WORKLOADS, PodTemplate, TemplateSpec, Workload, WorkloadSpec
 from chaosd.ledger.ledger import Revision
 
-_Part = dict[str, Any] | None
+type _Part = dict[str, Any] | None
 _MAX_RELEASE_LENGTH = 253
 """Owners can write these annotations, and the ledger stores them."""
 _DEPLOYMENT = "deployment.kubernetes.io/revision"

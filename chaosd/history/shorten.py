@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-Lines = Sequence[str]
+type Lines = Sequence[str]
 _Record = dict[str, Any]
 
 NOT_KEPT = "its details are no longer stored"

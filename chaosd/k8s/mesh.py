@@ -8,7 +8,7 @@ from chaosd.k8s.meta import Object
 from chaosd.k8s.pods import Container, Pod
 from chaosd.k8s.request_counters import GRPC_ERRORS, Source
 
-_Entry = tuple[str, str]
+type _Entry = tuple[str, str]
 """The key and the value of a label or an annotation."""
 
 

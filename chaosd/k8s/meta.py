@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, override
 
 from msgspec import Struct
 
@@ -54,6 +54,7 @@ class WorkloadKey(Struct, frozen=True, order=True):
     kind: str
     name: str
 
+    @override
     def __str__(self) -> str:
         if not self.namespace:
             return f"{self.kind}/{self.name}"

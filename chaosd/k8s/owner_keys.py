@@ -62,7 +62,7 @@ class Place(IntEnum):
     POD_LABEL = 3
 
 
-Written = tuple[Texts | None, Texts | None, Texts | None, Texts | None]
+type Written = tuple[Texts | None, Texts | None, Texts | None, Texts | None]
 """What an object has in each :class:`Place`."""
 
 

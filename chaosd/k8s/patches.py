@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-Settings = Mapping[str, Any]
+type Settings = Mapping[str, Any]
 """Fields as in a manifest. None removes one."""
 STOPS_ALL_PODS = "The patch stops all its pods at once, because its strategy is Recreate."
 

@@ -3,7 +3,7 @@
 Only the list of one node's pods has these fields. Other lists leave them out, to save memory.
 """
 
-from typing import Any
+from typing import Any, override
 
 from chaosd.k8s.meta import Record, find_condition
 from chaosd.k8s.pods import (
@@ -62,6 +62,7 @@ class PlacedPod(Pod, frozen=True):
     status: PlacedStatus = PlacedStatus()
 
     @property
+    @override
     def writable_host_paths(self) -> tuple[str, ...]:
         containers = (*(self.spec.containers or ()), *(self.spec.init_containers or ()))
         mounts = (mount for container in containers for mount in container.volume_mounts or ())
@@ -76,6 +77,7 @@ class PlacedPod(Pod, frozen=True):
         return TopologyRules.of(self, terms, self.spec.topology_spread_constraints)
 
     @property
+    @override
     def requests(self) -> Resources:
         """What the scheduler counts for it, also while it is resized in place.
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from datetime import datetime
 from enum import StrEnum
-from typing import Any
+from typing import Any, override
 
 from msgspec import field
 
@@ -256,6 +256,7 @@ class Pod(Object, frozen=True):
     spec: PodSpec = PodSpec()
     status: PodStatus = PodStatus()
 
+    @override
     def __str__(self) -> str:
         return f"{self.metadata.namespace}/{self.metadata.name}"
 

@@ -6,7 +6,7 @@ https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#label-
 import re
 from collections.abc import Mapping
 from itertools import pairwise
-from typing import Any, Literal, cast
+from typing import Any, Literal, cast, override
 
 from msgspec import Struct
 
@@ -81,6 +81,7 @@ class Requirement(Struct, frozen=True):
             return number is not None and (number > bound if self.order == ">" else number < bound)
         return (not self.values or value in self.values) is not self.negated
 
+    @override
     def __str__(self) -> str:
         if self.order:
             return f"{self.key}{self.order}{self.values[0]}"

@@ -14,8 +14,8 @@ from chaosd.k8s.pods import Pod
 from chaosd.k8s.scheduling import NodeIndex, numbers_in, required_terms
 from chaosd.k8s.selector import Selector, from_label_selector
 
-Domain = tuple[str, str]
-_Written = Mapping[str, Any]
+type Domain = tuple[str, str]
+type _Written = Mapping[str, Any]
 _MAX_RULES = 10
 """Of each kind. Further ones are ignored."""
 

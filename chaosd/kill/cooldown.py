@@ -3,7 +3,6 @@
 import math
 from collections.abc import Mapping
 from datetime import datetime, timedelta
-from types import MappingProxyType
 
 from chaosd import duration
 from chaosd.config.model import Policy
@@ -23,7 +22,7 @@ def cooldown_reasons(
     policy: Policy,
     candidate: Candidate,
     now: datetime,
-    forbidden_namespaces: Mapping[str, Reason] = MappingProxyType({}),
+    forbidden_namespaces: Mapping[str, Reason] = frozendict(),
 ) -> Reasons:
     """Return why a workload must be left alone: its gap, its cooldown, or an open intent.
 

@@ -3,20 +3,18 @@
 import math
 from collections.abc import Callable, Iterable
 from hashlib import sha256
-from typing import Generic, TypeVar
 
 from chaosd.history.records import HistoryUnreadable, Kill, read_piece
 from chaosd.history.store import HistoryStore
 from chaosd.interfaces import Clock
 from chaosd.ledger.ledger import Ledger
 
-T = TypeVar("T")
 _READ_EVERY = 3600.0
 """Seconds. The ledger has everything that happened since the history was read, unless it is
 abridged."""
 
 
-class HistoryCache(Generic[T]):
+class HistoryCache[T]:
     """The last value that was read."""
 
     def __init__(self, clock: Clock) -> None:
@@ -40,7 +38,7 @@ class HistoryCache(Generic[T]):
         self._read_at = -math.inf
 
 
-class PieceCache(Generic[T]):
+class PieceCache[T]:
     """Summarizes a piece of the history only when it has changed. Usually only the newest has."""
 
     def __init__(self, summarize: Callable[[Iterable[Kill]], Iterable[T]]) -> None:

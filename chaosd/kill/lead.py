@@ -18,7 +18,6 @@ from collections.abc import Mapping
 from contextlib import suppress
 from datetime import datetime
 from heapq import nlargest, nsmallest
-from typing import TypeVar
 
 import msgspec
 from msgspec import Struct
@@ -326,7 +325,6 @@ def _format_micro_time(at: datetime) -> str:
 _MAX_POLICIES_IN_LEASE = 20
 _MAX_POLICY_NAMES = 100
 _MAX_REASONS_IN_LEASE = 2
-_WithDetail = TypeVar("_WithDetail", Reason, Answer)
 
 
 class Activity(Struct, frozen=True, rename="camel"):
@@ -377,7 +375,7 @@ class Activity(Struct, frozen=True, rename="camel"):
             return cls()
 
 
-def _truncate(value: _WithDetail) -> _WithDetail:
+def _truncate[WithDetail: (Reason, Answer)](value: WithDetail) -> WithDetail:
     return replace(value, detail=value.detail[:200])
 
 

@@ -1,6 +1,7 @@
 """Typed names for what the engine reports, so that no reporter has to parse a sentence."""
 
 from enum import StrEnum
+from typing import override
 
 from msgspec import Struct, to_builtins
 
@@ -79,5 +80,6 @@ class Operation(Struct, frozen=True):
         """The text without the subject, for the metric."""
         return f"{self.before} {self.after}".rstrip()
 
+    @override
     def __str__(self) -> str:
         return f"{self.before} {self.subject} {self.after}".rstrip()

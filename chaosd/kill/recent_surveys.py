@@ -5,7 +5,6 @@ missed. One that has just become eligible waits up to a minute to be drawn.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
-from types import MappingProxyType
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -20,7 +19,7 @@ _MIN_ELIGIBLE = 100
 """A smaller survey is cheap, and one workload more or less would matter in its draw."""
 _MAX_CANDIDATES = 2_000
 """Of all policies together. They take about 1 MiB."""
-_NO_ANNOTATIONS: Mapping[str, str] = MappingProxyType({})
+_NO_ANNOTATIONS: Mapping[str, str] = frozendict()
 
 
 class _Remembered(Candidate, frozen=True):

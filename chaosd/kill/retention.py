@@ -8,7 +8,7 @@ from chaosd.ledger.last_kills import Needs
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.rate import MAX_GAP
 
-Rates = Mapping[str, Sequence[Rate]]
+type Rates = Mapping[str, Sequence[Rate]]
 """The workloads of each mean-time policy that has been surveyed."""
 
 

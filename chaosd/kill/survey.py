@@ -85,7 +85,7 @@ class Surveyed(Struct, frozen=True):
     """For a `take` in percent: the numbers of pods that it is of the selected ones."""
 
 
-ReadCandidates = Callable[[Scope, Target], Iterable[Candidate]]
+type ReadCandidates = Callable[[Scope, Target], Iterable[Candidate]]
 
 
 def read_candidates(scope: Scope, target: Target) -> Iterable[Candidate]:

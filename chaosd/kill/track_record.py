@@ -16,6 +16,7 @@ Once its setup changes, the queue puts its retest first. The rules are pure, and
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from functools import cache, partial
+from typing import override
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -348,6 +349,7 @@ class QuestionRecords(TrackRecords):
         self._judged: dict[bool, tuple[PastKills, KnownFailures]] = {}
         self._judged_ledger: Ledger | None = None
 
+    @override
     def _judge(
         self, stored: _Stored, ledger: Ledger, now: datetime, *, dry_run: bool
     ) -> tuple[PastKills, KnownFailures]:
@@ -357,10 +359,12 @@ class QuestionRecords(TrackRecords):
             self._judged[dry_run] = super()._judge(stored, ledger, now, dry_run=dry_run)
         return self._judged[dry_run]
 
+    @override
     def _fall_back(self, error: CallFailed) -> _Stored | None:
         """A question kills nothing, so the ledger will do if its user may not read the history."""
         return self._stored.last or (_Stored() if isinstance(error, Forbidden) else None)
 
+    @override
     def _read_history(self, ledger: Ledger) -> _Stored:
         self._judged = {}
         if self._about is None:

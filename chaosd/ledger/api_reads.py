@@ -1,5 +1,7 @@
 """What chaosd's test reads saw of the Kubernetes API, during a kill of its etcd or of a server."""
 
+from typing import override
+
 from msgspec import Struct
 
 MAX_SERVERS = 9
@@ -32,6 +34,7 @@ class ServerReads(Struct, frozen=True, rename="camel", omit_defaults=True):
     is_unfinished: bool = False
     """Whether the server answered no read after that stall began."""
 
+    @override
     def __str__(self) -> str:
         return f"the API server {f'on {self.node}' if self.node else f'at {self.address}'}"
 

@@ -9,7 +9,7 @@ object. A victim whose names are too long is refused, and an impossible key is d
 """
 
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec import Struct, structs
 from msgspec.structs import replace
@@ -35,7 +35,6 @@ _MAX_NAME_LENGTH = 512
 """Kubernetes allows 253 characters in a name. A cloud's ID of a machine can be longer."""
 _ELLIPSIS = "..."
 _FIX_TOO_LONG = "The suggested fix was too long to store."
-_T = TypeVar("_T")
 
 
 def clip(text: str, most: int = MAX_TEXT_BYTES) -> str:
@@ -279,11 +278,11 @@ def _without_odd_keys(bystanders: Bystanders) -> Bystanders:
     return replace(bystanders, hurt=hurt, watched=max(0, bystanders.watched - dropped), why=why)
 
 
-def _by_valid_key(by_workload: Mapping[str, _T], own: str) -> dict[str, _T]:
+def _by_valid_key[T](by_workload: Mapping[str, T], own: str) -> dict[str, T]:
     return {key: value for key, value in by_workload.items() if key == own or is_workload_key(key)}
 
 
-def _clip_all(value: _T, most: int = MAX_TEXT_BYTES) -> _T:
+def _clip_all[T](value: T, most: int = MAX_TEXT_BYTES) -> T:
     """Clip every text in a record, however deep. Keys of mappings and enums stay."""
     bounded: Any = value
     if type(value) is str:

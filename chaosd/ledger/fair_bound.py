@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 
 class _Dated(Protocol):
@@ -11,22 +11,18 @@ class _Dated(Protocol):
     def at(self) -> datetime: ...
 
 
-T = TypeVar("T", bound=_Dated)
-_Item = TypeVar("_Item")
-
-
-def in_turns(items: Iterable[_Item], namespace_of: Callable[[_Item], str]) -> list[_Item]:
+def in_turns[Item](items: Iterable[Item], namespace_of: Callable[[Item], str]) -> list[Item]:
     """Order items so that namespaces take turns. Any number of the first is then a fair share."""
     counts: Counter[str] = Counter()
 
-    def turn_of(item: _Item) -> int:
+    def turn_of(item: Item) -> int:
         counts[namespace_of(item)] += 1
         return counts[namespace_of(item)]
 
     return sorted(items, key=turn_of)
 
 
-def bound_fairly(by_workload: Mapping[str, T], most: int) -> dict[str, T]:
+def bound_fairly[T: _Dated](by_workload: Mapping[str, T], most: int) -> dict[str, T]:
     """Keep ``most`` entries. The oldest of the namespace that has the most goes first."""
     entries = dict(by_workload)
     while len(entries) > most:

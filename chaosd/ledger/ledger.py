@@ -7,7 +7,7 @@ import hashlib
 from collections.abc import Iterator
 from datetime import UTC, date, datetime, timedelta
 from enum import StrEnum
-from typing import Annotated
+from typing import Annotated, override
 
 from msgspec import Meta, Struct, field
 from msgspec.structs import force_setattr, replace
@@ -119,6 +119,7 @@ class Victim(Struct, frozen=True, rename="camel", omit_defaults=True):
         """Its namespace, kind and name, in the form that workloads use."""
         return WorkloadKey(self.namespace, self.kind, self.name)
 
+    @override
     def __str__(self) -> str:
         return f"{self.kind.lower()} {self.path}"
 

@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from chaosd.ledger.ledger import CAUSE_UNKNOWN, VERSION, Verdict
 
-Json = Mapping[str, Any]
+type Json = Mapping[str, Any]
 
 
 def _from_2(document: Json) -> Json:

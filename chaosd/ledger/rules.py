@@ -116,7 +116,7 @@ class Refusal(Struct, frozen=True):
     reasons: Reasons
 
 
-Change = Callable[[Ledger], Ledger | Refusal]
+type Change = Callable[[Ledger], Ledger | Refusal]
 
 
 def lead(

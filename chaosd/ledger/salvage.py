@@ -11,7 +11,7 @@ import zlib
 from collections.abc import Iterator
 from contextlib import suppress
 from datetime import date
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec import Struct
@@ -33,8 +33,6 @@ from chaosd.ledger.ledger import (
 from chaosd.ledger.migrations import MIGRATIONS, Migrations
 from chaosd.ledger.packing import MAX_UNPACKED_BYTES
 from chaosd.ledger.witnessed import Loss, LostCount
-
-T = TypeVar("T")
 
 # Quotes inside strings are escaped, so nothing that somebody wrote into a reason matches these.
 _INTENT = re.compile(r'"([0-9a-f]{20})"\s*:\s*(?={)')
@@ -160,7 +158,7 @@ class _Reader:
         match = re.search(rf'"{section}"\s*:\s*', self.text)
         return match.end() if match else None
 
-    def read_section(self, section: str, kind: type[T]) -> T | None:
+    def read_section[T](self, section: str, kind: type[T]) -> T | None:
         position = self.find(section)
         return None if position is None else _read_value(self.text, position, kind)
 
@@ -265,7 +263,7 @@ class _Reader:
             return None
 
 
-def _read_value(text: str, position: int, kind: type[T]) -> T | None:
+def _read_value[T](text: str, position: int, kind: type[T]) -> T | None:
     try:
         end = _DECODER.raw_decode(text, position)[1]
     except ValueError, RecursionError:
@@ -273,7 +271,7 @@ def _read_value(text: str, position: int, kind: type[T]) -> T | None:
     return _decode(text[position:end], kind)
 
 
-def _decode(text: str, kind: type[T]) -> T | None:
+def _decode[T](text: str, kind: type[T]) -> T | None:
     """Decode as strictly as a whole ledger: ``json`` accepts NaN, which can't be stored again."""
     try:
         return msgspec.json.decode(text, type=kind)

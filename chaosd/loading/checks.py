@@ -22,7 +22,7 @@ from chaosd.schedule.windows import Windows, open_intervals, strikeable_interval
 from chaosd.text import closest_match
 from chaosd.victims.kinds import ANY_ACTION, KINDS, Kind, kind_of
 
-RawKeys = Mapping[str, Any]
+type RawKeys = Mapping[str, Any]
 """Keys as they are written, in the file or the environment."""
 
 _HORIZON = timedelta(days=366)

@@ -5,7 +5,7 @@ Scalars are read as in YAML 1.2: ``09:00``, ``no`` and ``2026-12-18`` stay text.
 
 import re
 from dataclasses import dataclass, field
-from typing import cast
+from typing import cast, override
 
 import yaml
 from yaml.composer import ComposerError
@@ -59,6 +59,7 @@ class _Loader(yaml.SafeLoader):
 
     yaml_implicit_resolvers = {}  # noqa: RUF012
 
+    @override
     def check_printable(self, data: str) -> None:
         """Refuse a character that YAML forbids, with its line. PyYAML would give an offset."""
         if found := self.NON_PRINTABLE.search(data):
@@ -66,6 +67,7 @@ class _Loader(yaml.SafeLoader):
             problem = f"contains the character {found[0]!r}, which YAML forbids"
             raise yaml.MarkedYAMLError(problem=problem, problem_mark=mark)
 
+    @override
     def scan_to_next_token(self) -> None:
         """Skip tabs too, unless they indent YAML. JSON has them, and PyYAML would refuse all."""
         super().scan_to_next_token()
@@ -73,6 +75,7 @@ class _Loader(yaml.SafeLoader):
             self.forward()
             super().scan_to_next_token()
 
+    @override
     def construct_scalar(self, node: ScalarNode | MappingNode) -> str:
         """Join the two escapes that JSON has for one character, such as an emoji."""
         text = super().construct_scalar(node)
@@ -108,6 +111,7 @@ class Problem:
     line: int | None
     message: str
 
+    @override
     def __str__(self) -> str:
         where = f"line {self.line}" if self.line is not None else ""
         return ": ".join(filter(None, (where, self.path, self.message)))

@@ -4,7 +4,7 @@ from collections import UserDict
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache
 from importlib.metadata import entry_points
-from typing import Any, get_origin, get_type_hints
+from typing import Any, get_origin, get_type_hints, override
 
 from msgspec.structs import replace
 from pydantic import TypeAdapter, ValidationError
@@ -65,12 +65,15 @@ class Targets(UserDict[TargetKind, Target]):
         self._later = later
         self._plugin_arguments = reads, pod
 
+    @override
     def __iter__(self) -> Iterator[TargetKind]:
         return iter({**self.data, **self._later})
 
+    @override
     def __len__(self) -> int:
         return len({**self.data, **self._later})
 
+    @override
     def __contains__(self, kind: object) -> bool:
         return kind in self.data or kind in self._later
 

@@ -5,7 +5,7 @@ import re
 from dataclasses import fields
 from datetime import timedelta
 from functools import cache
-from typing import Any
+from typing import Any, override
 
 from pydantic import TypeAdapter, ValidationError
 from pydantic.json_schema import GenerateJsonSchema
@@ -26,7 +26,7 @@ from chaosd.loading.descriptions import describe_fields
 from chaosd.schedule.windows import Windows
 from chaosd.text import closest_match
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 _PLAIN_WORD = re.compile(r"(?!true$|false$|null$)[a-z][-\w.*?]*", re.IGNORECASE)
 """What YAML reads as text without quotes."""
 
@@ -35,6 +35,7 @@ class Generator(GenerateJsonSchema):
     """Describes keys by their docstrings, writes defaults as they look in YAML, and omits titles
     that only repeat the key."""
 
+    @override
     def dataclass_schema(self, schema: Any) -> Json:
         group = super().dataclass_schema(schema)
         for name, description in describe_fields(schema["cls"]).items():
@@ -42,9 +43,11 @@ class Generator(GenerateJsonSchema):
                 keys(group)[camel(name)]["description"] = description
         return group
 
+    @override
     def encode_default(self, dft: Any) -> Any:
         return super().encode_default(to_yaml_value(dft))
 
+    @override
     def field_title_should_be_set(self, schema: Any) -> bool:
         del schema
         return False

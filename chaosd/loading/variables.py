@@ -1,7 +1,7 @@
 """Apply the ``CHAOSD_*`` variables to the keys of a file, with pydantic-settings."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, override
 
 from pydantic.fields import FieldInfo
 from pydantic_settings import (
@@ -30,6 +30,7 @@ class _Settings(BaseSettings):
     merged: dict[str, Any] = {}
 
     @classmethod
+    @override
     def settings_customise_sources(  # type: ignore[override]
         cls, settings_cls: type[BaseSettings], init_settings: InitSettingsSource, **_: object
     ) -> tuple[PydanticBaseSettingsSource, ...]:
@@ -69,14 +70,17 @@ class VariableSource(EnvSettingsSource):
         """The YAML errors in the variable's value."""
         return [Problem(self.name, None, problem.message) for problem in self._document.problems]
 
+    @override
     def _load_env_vars(self) -> Mapping[str, str]:
         """Spell the name with the keys of the file: ``CHAOSD_limits__perHour``."""
         return {self.env_prefix + _NESTED_DELIMITER.join(self._keys): self._text}
 
+    @override
     def decode_complex_value(self, *_: object, **__: object) -> object:
         """Return the value as YAML, where the base class would parse JSON."""
         return self._document.value
 
+    @override
     def __call__(self) -> dict[str, Any]:
         if self._document.value is None:
             return {}

@@ -93,7 +93,7 @@ class Sampler(Protocol):
         """The Services whose real traffic shows something about this kill."""
 
 
-Samplers = dict[CheckName, Callable[[Api, MeasurementPlan], Sampler]]
+type Samplers = dict[CheckName, Callable[[Api, MeasurementPlan], Sampler]]
 SAMPLERS: Samplers = {
     CheckName.SERVICE: ServiceSampler,
     CheckName.FREEZE: FreezeSampler,

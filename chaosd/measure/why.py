@@ -1,6 +1,6 @@
 """Why a check has no result, or no better method: a text for people, and a cause for programs."""
 
-from typing import NamedTuple
+from typing import NamedTuple, override
 
 from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.ledger.shown import CheckCause
@@ -12,6 +12,7 @@ class Why(NamedTuple):
     text: str
     cause: CheckCause | None = None
 
+    @override
     def __str__(self) -> str:
         return self.text
 

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime, timedelta
 from enum import StrEnum
 from heapq import nlargest
-from typing import NamedTuple
+from typing import NamedTuple, override
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -389,6 +389,7 @@ class NoVictim(Struct, frozen=True):
     summary: str
     detail: str = ""
 
+    @override
     def __str__(self) -> str:
         return f"{self.summary}, because {self.detail}" if self.detail else self.summary
 
@@ -501,6 +502,7 @@ class Obstacle(Struct, frozen=True):
             return f"policy {self.policy} can't kill, because {self.reason.text}"
         return self.reason.text
 
+    @override
     def __str__(self) -> str:
         if self._is_general:
             return self.reason.detail

@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 from datetime import datetime, timedelta
-from typing import Annotated, TypeVar
+from typing import Annotated
 from urllib.parse import urlencode
 
 import msgspec
@@ -22,7 +22,6 @@ from chaosd.probes.matchers import (
 from chaosd.probes.request import explain_refusal, get
 from chaosd.text import local
 
-_T = TypeVar("_T")
 _REFILL = timedelta(minutes=5)
 """How long a restarted Alertmanager may lack alerts. It stores none, and Prometheus repeats each at
 the first evaluation after ``--rules.alert.resend-delay``: within two minutes by default."""
@@ -163,14 +162,14 @@ def _read_start(
         raise
 
 
-def _get(
+def _get[T](
     client: Client,
     server: Prometheus | Alertmanager,
     where: str,
     path: str,
     deadline: Deadline,
-    kind: type[_T],
-) -> _T:
+    kind: type[T],
+) -> T:
     reply = get(client, server, server.url.rstrip("/") + path, deadline).reply
     if reply.status in (401, 403):
         raise Forbidden(reply.status, "", f"{where}: {explain_refusal(server, reply)}")

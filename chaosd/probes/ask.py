@@ -36,7 +36,7 @@ _TIMEOUT = 5.0
 _GIVE_UP_AFTER = 60.0  # a name server may take longer than any timeout
 _MAX_IDLE = 5.0  # a reload may add a probe at any time
 _WORST_FIRST = (State.FAILS, State.UNKNOWN, State.HOLDS)
-_Question = tuple[tuple[Prometheus | None, Alertmanager | None], Probe]
+type _Question = tuple[tuple[Prometheus | None, Alertmanager | None], Probe]
 
 
 class Result(Struct, frozen=True):

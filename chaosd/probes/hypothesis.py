@@ -17,8 +17,8 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-Keys = dict[str, Any]
-TranslationError = tuple[tuple[str | int, ...], str]
+type Keys = dict[str, Any]
+type TranslationError = tuple[tuple[str | int, ...], str]
 """The path of an error in the experiment, and its message."""
 
 _HYPOTHESIS = "steady-state-hypothesis"

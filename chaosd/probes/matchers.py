@@ -4,12 +4,12 @@ import json
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
+from typing import NamedTuple, override
 
 from chaosd.http import printable_line
 from chaosd.probes.judge import TENANTS_ALERTS
 
-Labels = Mapping[str, str]
+type Labels = Mapping[str, str]
 """The labels that an alerting rule sets, and its name as ``alertname``."""
 
 _MATCHER = re.compile(r'(\w++)([=!~]++)("(?:[^"\\]|\\.)*+")')
@@ -27,6 +27,7 @@ class Matcher(NamedTuple):
     operator: str
     quoted: str
 
+    @override
     def __str__(self) -> str:
         return "".join(self)
 

@@ -7,7 +7,7 @@ from chaosd.config.headers import Header
 from chaosd.config.model import Alertmanager, Probe, Prometheus
 from chaosd.http import Client, Deadline, Reply, read_password, read_token
 
-Server = Prometheus | Alertmanager | Probe
+type Server = Prometheus | Alertmanager | Probe
 _NO_TENANT = b"no org id"  # the answer of Mimir and Cortex (grafana/dskit, user/id.go)
 
 

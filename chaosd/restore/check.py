@@ -13,7 +13,6 @@ from contextlib import ExitStack, contextmanager
 from datetime import datetime, timedelta
 from pathlib import Path
 from threading import Thread
-from typing import TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -27,8 +26,6 @@ from chaosd.restore.signals import hold_signals, interrupt_on_signals
 from chaosd.text import one_line, several
 from chaosd.victims.etcd.drill.result import CheckFailed, DrillResult, Outcome
 from chaosd.victims.etcd.drill.status import CLOCK_SLACK
-
-T = TypeVar("T")
 
 
 class Request(Struct, frozen=True, kw_only=True):
@@ -155,7 +152,7 @@ class _Check:
         self.known = replace(self.known, bytes=inspector.size)
         inspector.finish()
 
-    def _read_in_time(self, read: Callable[[], T]) -> T:
+    def _read_in_time[T](self, read: Callable[[], T]) -> T:
         """Read on another thread, because a network file system can hang for ever."""
         future: Future[T] = Future()
 

@@ -5,6 +5,7 @@ import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from typing import override
 
 import urllib3
 from urllib3.connection import HTTPConnection
@@ -24,6 +25,7 @@ def open_unix_pool(path: Path) -> Iterator[urllib3.PoolManager]:
             path = _OPEN_FILES / str(folder) / path.name
 
         class Connection(HTTPConnection):
+            @override
             def connect(self) -> None:
                 self.sock = socket.socket(socket.AF_UNIX)
                 self.sock.settimeout(urllib3.Timeout.resolve_default_timeout(self.timeout))

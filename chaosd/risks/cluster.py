@@ -6,7 +6,7 @@ Only totals are kept of pods, so memory grows with workloads and nodes, not with
 from collections import Counter
 from collections.abc import Mapping
 from datetime import datetime
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from msgspec import Struct, field, structs
 
@@ -28,7 +28,6 @@ from chaosd.risks.objects import (
 from chaosd.risks.pod_template import TemplateSpec
 from chaosd.text import clipped
 
-T = TypeVar("T")
 Name = tuple[str, str]
 """The namespace and name of an object."""
 
@@ -53,7 +52,7 @@ _HASH_LABELS = {"pod-template-hash": "Deployment", ROLLOUT_HASH_LABEL: "Rollout"
 """The label whose value ends a ReplicaSet's name, and the kind that owns such a ReplicaSet."""
 
 
-class SelectorIndex(Generic[T]):
+class SelectorIndex[T]:
     """Objects that select pods (Services, budgets), indexed for lookup by a pod's labels."""
 
     def __init__(self) -> None:

@@ -3,7 +3,7 @@
 import sys
 from collections.abc import Hashable, Mapping, Sequence
 from itertools import islice
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from msgspec import structs
 
@@ -17,10 +17,6 @@ from chaosd.risks.pod_template import NEVER_PULL, Container, Mount, Template
 from chaosd.risks.ports import is_stock_web_server, may_configure_web_server
 from chaosd.risks.traits import TELLING_KEYS, is_data_mount, is_telling_variable
 
-H = TypeVar("H", bound=Hashable)
-Item = TypeVar("Item", bound=Object)
-W = TypeVar("W", bound=Workload)
-
 
 class Compactor:
     """Drops what no rule reads, and keeps one copy of parts that are equal.
@@ -33,7 +29,7 @@ class Compactor:
         self._parts: dict[Hashable, Hashable] = {}
         self._labels: dict[int, dict[str, str]] = {}
 
-    def metadata(self, item: Item) -> Item:
+    def metadata[Item: Object](self, item: Item) -> Item:
         """The object with only the labels and annotations that the rules read."""
         meta = structs.replace(
             item.metadata,
@@ -62,7 +58,7 @@ class Compactor:
         )
         return structs.replace(self.metadata(service), spec=spec)
 
-    def workload(self, workload: W) -> W:
+    def workload[W: Workload](self, workload: W) -> W:
         """A smaller workload."""
         template = workload.template
         pod_spec = structs.replace(
@@ -105,7 +101,7 @@ class Compactor:
     def _telling(self, texts: Mapping[str, str]) -> dict[str, str] | None:
         return self._share_labels({key: texts[key] for key in self._keys if key in texts})
 
-    def _share(self, part: H) -> H:
+    def _share[H: Hashable](self, part: H) -> H:
         return cast(H, self._parts.setdefault(part, part))
 
     def _share_labels(self, labels: dict[str, str] | None) -> dict[str, str] | None:

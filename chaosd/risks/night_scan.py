@@ -1,7 +1,7 @@
 """What the nightly scan reads, and how it bounds its findings for a ConfigMap."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec.structs import asdict, replace
@@ -26,7 +26,6 @@ from chaosd.risks.scan import MAX_FINDINGS_PER_RULE, Reader, count_findings, sca
 from chaosd.risks.zone_scan import EACH, NoForecast, scan_zones
 from chaosd.victims.custom_revisions import CustomRevisions
 
-_Entry = TypeVar("_Entry", bound=Finding | Blocker)
 _MAX_FIX_BYTES = 4000
 _FIX_TOO_LONG = "The suggested fix is too long to store: run chaosd risks or chaosd blockers."
 
@@ -116,7 +115,7 @@ def forecast_zones(api: Api, configuration: Configuration) -> ZoneForecast:
     return _bounded_forecast(ZoneForecast(unjudged=(f"There is no forecast: {reason}",)))
 
 
-def bounded(entry: _Entry) -> _Entry:
+def bounded[Entry: Finding | Blocker](entry: Entry) -> Entry:
     """Clip what a finding or a blocker quotes of a manifest, so that there is room for all."""
     fields = asdict(entry)
     fix = {name: fields[name] for name in ("change", "create", "run") if fields.get(name)}

@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping
 from enum import Enum, auto
 from functools import lru_cache
-from typing import Any, ClassVar
+from typing import Any, ClassVar, override
 
 from msgspec import field
 
@@ -131,6 +131,7 @@ class ReplicaSet(Workload, frozen=True):
     role = Role.REPLICATED
 
     @property
+    @override
     def is_active(self) -> bool:
         return not self.deleting and self.owner is None
 
@@ -139,6 +140,7 @@ class _SelectsByMap(Workload, frozen=True):
     role = Role.REPLICATED
 
     @property
+    @override
     def label_selector(self) -> Mapping[str, Any]:
         return {"matchLabels": self.spec.selector or self.template.metadata.labels or {}}
 
@@ -154,6 +156,7 @@ class ReplicationController(_SelectsByMap, frozen=True):
     api_version = "v1"
 
     @property
+    @override
     def is_active(self) -> bool:
         return not self.deleting and self.owner is None
 
@@ -184,6 +187,7 @@ class Job(Workload, frozen=True):
     added_labels = _JOB_LABELS
 
     @property
+    @override
     def is_active(self) -> bool:
         conditions = self.status.conditions if self.status else None
         ends = (find_condition(conditions, end) for end in ("Complete", "Failed"))

@@ -21,7 +21,7 @@ _TRACER = re.compile(r"-with-(?:jaeger|zipkin|tempo|prometheus)\b")
 _VARIANT = re.compile(r"v?[0-9.]+|amd64|arm64|alpine")
 _MAX_IMAGE_LENGTH = 500
 
-Verbatim = dict[str, Any]
+type Verbatim = dict[str, Any]
 """A part that is kept as it was written, because a patch has to repeat it."""
 
 

@@ -7,7 +7,7 @@ from datetime import datetime
 from functools import partial
 from http import HTTPStatus
 from itertools import chain
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec import Raw, ValidationError, structs
 
@@ -34,9 +34,7 @@ from chaosd.text import clipped
 
 MAX_FINDINGS_PER_RULE = 20
 """How many findings of each rule the nightly scan keeps."""
-T = TypeVar("T")
-Item = TypeVar("Item", bound=Object)
-_KindInUse = tuple[str, str]
+type _KindInUse = tuple[str, str]
 """The kind of an owner, and a namespace in which it owns something."""
 
 _WORKLOADS: Mapping[Resource, type[Workload]] = {
@@ -204,7 +202,7 @@ class Reader:
             ),
         )
 
-    def pages(self, resource: Resource, into: type[T]) -> Iterator[list[T]]:
+    def pages[T](self, resource: Resource, into: type[T]) -> Iterator[list[T]]:
         """Yield all objects of a kind, page by page. What is forbidden is noted in ``unread``."""
         for namespace in self._namespaces if self._namespaces and resource.namespaced else (None,):
             try:
@@ -221,7 +219,7 @@ class Reader:
                     raise
                 self._note_unserved(resource, namespace)
 
-    def _read_pages(
+    def _read_pages[T](
         self, resource: Resource, namespace: str | None, into: type[T]
     ) -> Iterator[list[T]]:
         """A custom resource can have any shape, so each one is decoded by itself."""
@@ -262,7 +260,7 @@ class Reader:
         if (resource.plural, namespace) not in self.cluster.unread_scopes:
             self.cluster.note_unread(resource.plural, reason, namespace)
 
-    def unique_items(self, resource: Resource, into: type[Item]) -> Iterator[Item]:
+    def unique_items[Item: Object](self, resource: Resource, into: type[Item]) -> Iterator[Item]:
         """Yield each object once. A list that had to restart repeats some of them."""
         return without_repeats(chain.from_iterable(self.pages(resource, into)))
 
@@ -325,7 +323,7 @@ class Reader:
         self._note_forbidden_add_ons(in_use)
         return inventory
 
-    def _shelve(
+    def _shelve[Item: Object](
         self, resource: Resource, kind: type[Item], compact: Callable[[Compactor, Item], Item]
     ) -> Shelf[Item]:
         return Shelf(kind, self._compacted(self.unique_items(resource, kind), compact))
@@ -335,7 +333,7 @@ class Reader:
         compacted: Iterator[Workload] = self._compacted(active, Compactor.workload)
         return Shelf(kind, compacted)
 
-    def _compacted(
+    def _compacted[Item: Object](
         self, items: Iterable[Item], compact: Callable[[Compactor, Item], Item]
     ) -> Iterator[Item]:
         # A new compactor for each, because one would keep a part of every object.

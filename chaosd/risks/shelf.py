@@ -6,7 +6,6 @@ A list for each namespace would need no shelf, but thousands of requests.
 import zlib
 from collections.abc import Iterable, Iterator
 from itertools import islice
-from typing import Generic, TypeVar
 
 import msgspec
 
@@ -14,13 +13,11 @@ from chaosd.api_client.api import decoder_of
 from chaosd.k8s.meta import Object
 from chaosd.k8s.seen import Seen
 
-Item = TypeVar("Item", bound=Object)
-
 _BOX_SIZE = 250
 """Objects that are compressed together, whatever their namespaces."""
 
 
-class Shelf(Generic[Item]):
+class Shelf[Item: Object]:
     """Objects of one kind, which come back as ``into``. Fastest if they are sorted by namespace."""
 
     def __init__(self, into: type[Item], items: Iterable[Object]) -> None:
@@ -52,7 +49,7 @@ class Shelf(Generic[Item]):
         return self._open_box[1]
 
 
-def without_repeats(items: Iterable[Item]) -> Iterator[Item]:
+def without_repeats[Item: Object](items: Iterable[Item]) -> Iterator[Item]:
     """Yield each object once. A list that had to restart repeats some of them."""
     seen = Seen()
     return (item for item in items if seen.add((item.metadata.namespace, item.metadata.name)))

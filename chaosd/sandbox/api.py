@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from datetime import timedelta
 from functools import lru_cache
-from typing import Any
+from typing import Any, override
 from urllib.parse import urlencode
 
 from chaosd.sandbox.access import Access
@@ -99,6 +99,7 @@ class Api(Rest):
         past = self.cluster.snapshot(self.cluster.now() - timedelta(seconds=rule.seconds))
         return Api(past, access=self.access).handle(request)
 
+    @override
     def _answer(self, request: Request, verb: str, target: Target | None) -> tuple[int, Any]:
         self.access.check(request, verb, target)
         if target is None or target.resource.id != "pods":
@@ -115,6 +116,7 @@ class Api(Rest):
             self._log_removal(request, verb, target, pod)
         return answer
 
+    @override
     def _review(self, request: Request) -> Json:
         body = request.json()
         return {**body, "status": {"allowed": self.access.allows(body.get("spec") or {})}}

@@ -3,11 +3,11 @@
 import asyncio
 import socket
 import struct
-from typing import Any
+from typing import Any, override
 
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
-Peer = tuple[str, int]
+type Peer = tuple[str, int]
 
 
 class Connections:
@@ -23,12 +23,14 @@ class Connections:
         class TrackedProtocol(H11Protocol):
             peer: Peer | None = None
 
+            @override
             def connection_made(self, transport: Any) -> None:
                 super().connection_made(transport)
                 name = transport.get_extra_info("peername")
                 self.peer = (name[0], name[1])
                 opened[self.peer] = transport
 
+            @override
             def connection_lost(self, exc: Exception | None) -> None:
                 super().connection_lost(exc)
                 if self.peer is not None:

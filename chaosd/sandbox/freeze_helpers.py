@@ -24,7 +24,7 @@ _CLOCK_SKEW = timedelta(seconds=5)
 _THAW_OUTLASTS = timedelta(seconds=1)
 _MAX_THAW_WAIT = timedelta(seconds=90)
 
-Victim = tuple[Json, str]
+type Victim = tuple[Json, str]
 """A pod, and the name of one of its running containers."""
 
 

@@ -2,11 +2,11 @@
 
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from chaosd.sandbox.objects import Json, Key
 
-EndedBy: TypeAlias = Literal["hold", "signal", "containerEnded", "resumed"]
+type EndedBy = Literal["hold", "signal", "containerEnded", "resumed"]
 
 
 @dataclass(slots=True)

@@ -14,7 +14,6 @@ from collections.abc import Container
 from contextlib import suppress
 from datetime import datetime, timedelta
 from functools import partial
-from typing import TypeAlias
 
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.listener import IDLE_SECONDS, Address, Listener
@@ -22,7 +21,7 @@ from chaosd.sandbox.objects import Json, Key, key_of
 from chaosd.sandbox.pods import Span
 from chaosd.sandbox.services import slices_of
 
-Rules: TypeAlias = dict[Address, list[Address]]
+type Rules = dict[Address, list[Address]]
 """For each port of a cluster IP, the pods that get its connections."""
 
 

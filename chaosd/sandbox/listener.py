@@ -4,11 +4,10 @@ import socket
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeAlias
 
 from chaosd.sandbox.objects import is_loopback
 
-Address: TypeAlias = tuple[str, int]
+type Address = tuple[str, int]
 
 IDLE_SECONDS = 5.0
 """Real seconds after which a silent connection is closed."""

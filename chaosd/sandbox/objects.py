@@ -7,16 +7,16 @@ the cluster. That makes snapshots and watch history free.
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from ipaddress import ip_address
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 
 from chaosd.k8s.selector import from_label_selector
 
-Json: TypeAlias = dict[str, Any]
+type Json = dict[str, Any]
 """A JSON object."""
 
-Key: TypeAlias = tuple[str, str]
+type Key = tuple[str, str]
 """Namespace ("" for cluster-scoped kinds) and name."""
 
 

@@ -4,6 +4,7 @@ import time
 from collections.abc import Callable
 from datetime import datetime
 from threading import Lock
+from typing import override
 
 from chaosd.sandbox.server import AcceleratedClock
 
@@ -32,6 +33,7 @@ class PacedClock(AcceleratedClock):
         self._limit = 0.0
         self._lock = Lock()
 
+    @override
     def elapsed(self) -> float:
         """The real seconds that it would have needed to get here at full speed."""
         with self._lock:

@@ -74,7 +74,7 @@ UNREADY_ON_SHUTDOWN = "sandbox.chaosd.io/unready-on-shutdown"
 """ "true": once a pod is deleted, the path of its readiness probe answers 503."""
 _CRITICAL_PRIORITY = 2_000_000_000
 
-Span = tuple[float, float]
+type Span = tuple[float, float]
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from datetime import datetime, timedelta
 from enum import Enum
 from functools import partial
-from typing import Protocol
+from typing import Protocol, override
 
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.controllers import Controllers
@@ -45,19 +45,23 @@ class ProcessKubelet(Kubelet):
         super().__init__(cluster, timings)
         self._processes = processes
 
+    @override
     def address(self, pod: Json) -> str:
         """The address of the pod's process, if it has one."""
         return self._processes.address(pod) or super().address(pod)
 
+    @override
     def ready(self, pod: Json) -> bool:
         """Starts the process of a pod that has none yet."""
         alive = not self._processes.address(pod) or self._processes.run(pod) is Life.READY
         return alive and super().ready(pod)
 
+    @override
     def kill(self, pod: Json) -> None:
         """SIGKILL the pod's process."""
         self._processes.kill(pod)
 
+    @override
     def run(self, pod: Json, node: Json, now: datetime) -> datetime | None:
         """Check its process every second, and restart one that has ended."""
         due = super().run(pod, node, now)

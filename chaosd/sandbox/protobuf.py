@@ -8,7 +8,7 @@ https://kubernetes.io/docs/reference/using-api/api-concepts/#protobuf-encoding
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from chaosd.sandbox.objects import Json
 
@@ -28,7 +28,7 @@ class Field:
     many: bool = False
 
 
-Message: TypeAlias = dict[int, Field]
+type Message = dict[int, Field]
 
 _SKIP = Field("", "skip")
 _META: Message = {

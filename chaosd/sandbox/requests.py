@@ -134,7 +134,7 @@ class Request(Struct, frozen=True):
         return {"POST": "create", "PUT": "update"}.get(self.method, self.method.lower())
 
 
-Stream = Callable[[Callable[[], bool]], AsyncIterator[bytes]]
+type Stream = Callable[[Callable[[], bool]], AsyncIterator[bytes]]
 """Yields the chunks of a response until the function passed to it returns True."""
 
 

@@ -15,7 +15,7 @@ from chaosd.sandbox.witness import WITNESS, WITNESS_FOR, Witness
 OPT_IN = "chaosd.io/enabled"
 HTTP: Json = {"name": "http", "containerPort": 18480}
 """The port of a container that answers HTTP; a rare one, which this machine must have free."""
-Labels = Mapping[str, str] | None
+type Labels = Mapping[str, str] | None
 
 
 def settle(cluster: Cluster) -> None:

@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
-from typing import Any, Self
+from typing import Any, Self, override
 
 import msgspec
 from starlette.applications import Starlette
@@ -67,16 +67,19 @@ class HttpPods(Kubelet):
         """When the server of each running pod begins to listen, by the pod's UID."""
         self._proxy = KubeProxy(cluster, timings.proxy, self._listeners)
 
+    @override
     def observe(self, change: Change) -> None:
         """Also closes the ports of Services that are gone."""
         super().observe(change)
         if change.resource == SERVICES and change.new is None:
             self._proxy.forget(change.key)
 
+    @override
     def route(self, service: Json, now: datetime) -> datetime | None:
         """Route connections as kube-proxy does."""
         return self._proxy.sync(service, now)
 
+    @override
     def ready(self, pod: Json) -> bool:
         """Starts the server of a pod that has none yet."""
         now = self._cluster.now()
@@ -93,12 +96,14 @@ class HttpPods(Kubelet):
             self._proxy.update_ports()
         return super().ready(pod)
 
+    @override
     def run(self, pod: Json, node: Json, now: datetime) -> datetime | None:
         """Also comes back when a server that is slow to start begins to listen."""
         due = super().run(pod, node, now)
         start = self._listens_at.get(pod["metadata"]["uid"], now)
         return min(start, due or start) if start > now else due
 
+    @override
     def kill(self, pod: Json) -> None:
         """From now on its server refuses connections."""
         self._listens_at.pop(pod["metadata"]["uid"], None)
@@ -107,6 +112,7 @@ class HttpPods(Kubelet):
             self._listeners.pop(address).close()
             self._proxy.update_ports()
 
+    @override
     def close(self) -> None:
         """End all servers."""
         while self._listeners:

@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import replace
+from typing import override
 
 from chaosd.config.model import OptIn
 from chaosd.interfaces import Loaded
@@ -16,6 +17,7 @@ class _OptInByName(OptIn):
     """The caller names the workload and confirms. Its labels can still veto."""
 
     @property
+    @override
     def needs_label(self) -> bool:
         """Never."""
         return False

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from datetime import datetime
 from threading import Event
+from typing import override
 
 from msgspec.structs import replace
 
@@ -44,6 +45,7 @@ class TryTarget(PodTarget):
         self._stopped = stopped
         self._unchecked = unchecked
 
+    @override
     def read(self, scope: Scope, key: WorkloadKey) -> DrawnWorkload | Reason:
         """Read a workload, or say why it is not one for this command."""
         if key.kind != KIND:
@@ -52,6 +54,7 @@ class TryTarget(PodTarget):
         drawn = super().read(scope, key)
         return drawn if isinstance(drawn, Reason) else _unsuitable_reason(drawn) or drawn
 
+    @override
     def victims(self, scope: Scope, candidate: Candidate) -> Sequence[Candidate]:
         """The other pods stay in the list, because measurements count them."""
         pods = super().victims(scope, candidate)
@@ -64,6 +67,7 @@ class TryTarget(PodTarget):
         spared = Reason(Code.NAME_NOT_SELECTED, "another pod was confirmed") if own else _REPLACED
         return [*own, *(replace(pod, reasons=(spared, *pod.reasons)) for pod in others)]
 
+    @override
     def examine(self, scope: Scope, candidate: Candidate) -> Examined:
         """Also respect the veto of the pod's node."""
         examined = super().examine(scope, candidate)
@@ -77,6 +81,7 @@ class TryTarget(PodTarget):
             self._unchecked.add(Unchecked.NODE_VETO)
             return ()
 
+    @override
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
         """Ask for Ctrl-C last, so that it counts until the request is sent."""
         if self._confirmed is None or step.victim.uid != self._confirmed.uid:
@@ -86,6 +91,7 @@ class TryTarget(PodTarget):
         examined = super().recheck(scope, intent, step)
         return Examined((INTERRUPTED,)) if self._stopped.is_set() else examined
 
+    @override
     def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
         """Fence the eviction; report ``unclear`` if RBAC forbids that.
 

@@ -3,7 +3,7 @@
 from abc import abstractmethod
 from collections.abc import Iterator, Sequence
 from datetime import datetime
-from typing import Any
+from typing import Any, override
 
 import msgspec
 from msgspec import Struct
@@ -39,7 +39,7 @@ from chaosd.victims.workloads import read_workload
 
 STRUCK = "chaosd.io/struck"
 """The annotation on a changed workload: which intent changed it, and the previous values."""
-_Json = dict[str, Any]
+type _Json = dict[str, Any]
 
 
 class _Mark(Struct, frozen=True):
@@ -67,15 +67,18 @@ class ChangedWorkloads(PodTarget):
         Each value replaces the field completely, and must not be a map.
         """
 
+    @override
     def rights(self, policy: Policy) -> Iterator[Right]:
         for kind in policy.select.kinds:
             if kind in WORKLOADS:
                 why = f"changing workloads (target: {policy.target})"
                 yield Right(WORKLOADS[kind].full_name, ("patch",), why)
 
+    @override
     def victims(self, scope: Scope, candidate: Candidate) -> Sequence[Candidate]:
         return Target.victims(self, scope, candidate)
 
+    @override
     def examine(self, scope: Scope, candidate: Candidate) -> Examined:
         key = candidate.workload
         policy = scope.policy
@@ -118,6 +121,7 @@ class ChangedWorkloads(PodTarget):
             yield from drawn.reasons(pod)
             yield from drawn.node_reasons(pod, nodes.get(pod.node or ""))
 
+    @override
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
         """Examine the workload again, and prepare the patch for exactly this version of it."""
         key = _key(step.victim)
@@ -136,12 +140,14 @@ class ChangedWorkloads(PodTarget):
         self._prepared = victim, _patch(workload, changed, **{STRUCK: text})
         return Examined(victim=victim)
 
+    @override
     def impact(self, intent: Intent, step: Step) -> Impact:
         workload_pods = read_workload(self._reads, _key(step.victim))
         return Impact(
             pods=tuple(map(str, workload_pods.pods if workload_pods else ())), locks=intent.locks
         )
 
+    @override
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
         victim, patch = self._prepared or (None, {})
         if victim != step.victim:
@@ -152,7 +158,8 @@ class ChangedWorkloads(PodTarget):
             return result_after_conflict(error, self.fence(intent, step, step.reserved_at))
         return Struck(StepState.KILLED)
 
-    def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:  # noqa: ARG002
+    @override
+    def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
         """Raise the workload's resourceVersion, so that a late patch fails, and check it."""
         key = _key(step.victim)
 
@@ -167,6 +174,7 @@ class ChangedWorkloads(PodTarget):
             return Struck(StepState.KILLED, "it was changed")
         return Struck(StepState.FAILED, "it was not changed, and no late request can do it now")
 
+    @override
     def undo(self, intent: Intent, now: datetime, *, early: bool) -> Undone:
         """Revert the change after its hold, except for fields that were changed again since."""
         key = _key(intent.victim)

@@ -26,7 +26,7 @@ class Addresses(Struct, frozen=True):
     peer: str
 
 
-Dependency = Addresses | ServicePort
+type Dependency = Addresses | ServicePort
 _WELL_KNOWN: dict[str, Dependency] = {
     "dns": Addresses("dns"),
     "apiserver": ServicePort("default", "kubernetes", "https"),

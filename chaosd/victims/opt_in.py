@@ -3,7 +3,6 @@
 from collections.abc import Iterable
 from datetime import datetime, timedelta
 from functools import lru_cache
-from types import MappingProxyType
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct
@@ -41,7 +40,7 @@ _MAY_EVICT: dict[str, str | None] = {
     "descheduler.alpha.kubernetes.io/prefer-no-eviction": None,
 }
 """Annotations against evictions, and the one value of each that allows them after all."""
-NO_LABELS: Texts = MappingProxyType({})
+NO_LABELS: Texts = frozendict()
 
 
 class OptInState(Struct, frozen=True):

@@ -6,6 +6,7 @@ table up, and lists the sources.
 
 from collections.abc import Mapping
 from enum import StrEnum
+from typing import override
 
 from msgspec import Struct
 
@@ -54,6 +55,7 @@ class Entry(Struct, frozen=True):
     action: Action | None = None
     """The one action that this entry is about; None for all the feature's other actions."""
 
+    @override
     def __str__(self) -> str:
         subject = f"`{self.action}` " if self.action else ""
         return subject + _WORDS[self.support] + (f": {self.detail}" if self.detail else "")

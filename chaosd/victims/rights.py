@@ -17,7 +17,6 @@ What it reads is always the same. What it may change depends on the policies. ``
 
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
-from types import MappingProxyType
 from typing import Any
 
 from msgspec.structs import replace
@@ -50,7 +49,7 @@ from chaosd.victims.control_plane.instances import NODE_LEASES
 from chaosd.victims.kinds import KINDS
 from chaosd.victims.target import Right, Target
 
-_NO_TARGETS: Mapping[TargetKind, Target] = MappingProxyType({})
+_NO_TARGETS: Mapping[TargetKind, Target] = frozendict()
 
 
 def _permission(where: str, resource: str, verbs: str, why: str, *when: str, **more: Any) -> Right:

@@ -29,7 +29,7 @@ class Lead(Enum):
     """One of its pods names it, and nothing else was read."""
 
 
-SearchEntry = tuple[Workload, Lead] | Candidate
+type SearchEntry = tuple[Workload, Lead] | Candidate
 """A workload, or a stand-in for those that can't be listed."""
 
 

@@ -2,7 +2,6 @@
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import partial
-from typing import TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -38,7 +37,6 @@ from chaosd.victims.shared_surveys import Lead, SearchEntry, SharedSurveys, Unse
 from chaosd.victims.target import Candidate, Scope
 from chaosd.victims.unlisted import UnlistedKind
 
-_P = TypeVar("_P", bound=Pod)
 BARE = "Pod"
 """The workload kind of a pod that has no controller."""
 _MANY_NAMESPACES = 100
@@ -233,7 +231,7 @@ def _is_controlled_by(obj: Pod | Workload, key: WorkloadKey) -> bool:
     return (owner := obj.owner) is not None and owner.key(obj.namespace) == key
 
 
-def _deduplicate(pods: Iterable[_P]) -> tuple[_P, ...]:
+def _deduplicate[P: Pod](pods: Iterable[P]) -> tuple[P, ...]:
     """Keep the last version of each pod. A list that was restarted returns some twice."""
     return tuple({pod.uid: pod for pod in pods}.values())
 

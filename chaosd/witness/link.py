@@ -2,12 +2,10 @@
 
 import asyncio
 from collections.abc import Coroutine, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from chaosd.witness.store import Connection, Rejected, Status, Store, StoreError
 from chaosd.witness.writes import Write
-
-T = TypeVar("T")
 
 _MAX_SLOTS_PER_READ = 1000
 """Keeps each query short: Redis serves nobody else meanwhile."""
@@ -59,7 +57,7 @@ class Link:
             raise Rejected("not connected")
         return self._connection
 
-    async def _call(self, call: Coroutine[Any, Any, T]) -> T:
+    async def _call[T](self, call: Coroutine[Any, Any, T]) -> T:
         task = asyncio.create_task(call)
         try:
             await asyncio.wait([task], timeout=self._timeout)

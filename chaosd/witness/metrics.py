@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from socketserver import ThreadingTCPServer
 from threading import BoundedSemaphore, Thread
-from typing import Any
+from typing import Any, override
 
 from prometheus_client import CollectorRegistry, MetricsHandler
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
@@ -48,6 +48,7 @@ class _Collector:
 class _Handler(MetricsHandler):
     timeout = _IDLE_SECONDS
 
+    @override
     def handle(self) -> None:
         with suppress(OSError):  # a client that leaves is not worth a traceback in the log
             super().handle()
@@ -64,10 +65,12 @@ class _Server(ThreadingTCPServer):
         self._places = BoundedSemaphore(_MAX_CLIENTS)
         super().__init__(address, _Handler.factory(registry))  # type: ignore[arg-type]
 
+    @override
     def verify_request(self, request: Any, client_address: Any) -> bool:
         del request, client_address
         return self._places.acquire(blocking=False)
 
+    @override
     def finish_request(self, request: Any, client_address: Any) -> None:
         try:
             super().finish_request(request, client_address)

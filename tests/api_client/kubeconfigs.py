@@ -2,7 +2,7 @@
 
 from typing import Any
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 
 def kubeconfig(user: Json | None = None, **cluster: Any) -> Json:

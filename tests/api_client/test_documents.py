@@ -25,7 +25,7 @@ def lab() -> Lab:
     return lab
 
 
-Make = Callable[[Lab], Versioned]
+type Make = Callable[[Lab], Versioned]
 BOTH = pytest.mark.parametrize(
     ("make", "text", "other"),
     [

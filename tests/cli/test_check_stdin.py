@@ -17,7 +17,7 @@ policies:
   - {name: web, target: pod, action: crash, schedule: {every: 1d}}
 """
 IMAGE = {"name": "CHAOSD_HELPER__IMAGE", "value": f"registry.example/chaosd@sha256:{'1' * 64}"}
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 
 def deployment(*env: Json, name: str = "chaosd") -> Json:

@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
-Json = dict[str, Any]
-Labels = Mapping[str, str]
+type Json = dict[str, Any]
+type Labels = Mapping[str, str]
 OPT_IN = {"chaosd.io/enabled": "true"}
 
 

@@ -13,7 +13,7 @@ from chaosd.ledger.store import Document
 from tests.contract.manifests import config_map
 from tests.contract.site import Place
 
-Make = Callable[[Place], LedgerDocument | LeaseDocument]
+type Make = Callable[[Place], LedgerDocument | LeaseDocument]
 NOW = datetime(2026, 11, 21, 12, 0, 0, 123456, tzinfo=UTC)
 LATER = "2026-11-21T12:00:04.000000Z"
 

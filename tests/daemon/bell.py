@@ -3,9 +3,6 @@
 import threading
 import time
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 PATIENCE = 60.0
 """Seconds after which something that has to come is given up."""
@@ -23,7 +20,7 @@ class Bell:
         """Something may have changed."""
         self._rung.set()
 
-    def until(self, ask: Callable[[], T], what: object = "", seconds: float = PATIENCE) -> T:
+    def until[T](self, ask: Callable[[], T], what: object = "", seconds: float = PATIENCE) -> T:
         """The first answer that is true; AssertionError with ``what`` when none comes in time."""
         end = time.monotonic() + seconds
         while True:

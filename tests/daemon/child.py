@@ -6,7 +6,7 @@ import sys
 import threading
 from collections.abc import Callable, Sequence
 from types import TracebackType
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 import httpx
 
@@ -15,8 +15,6 @@ from tests.daemon.launch import STACKS, Forked, Launched
 from tests.daemon.site import Site
 from tests.support import plain_http
 from tests.support.outputs import total, with_values
-
-T = TypeVar("T")
 
 GRACE = 30.0
 """A pod's terminationGracePeriodSeconds, unless it says otherwise."""
@@ -81,7 +79,7 @@ class Child:
         """Whether the process is gone."""
         return self._process.ended() is not None
 
-    def until(self, ask: Callable[[], T]) -> T:
+    def until[T](self, ask: Callable[[], T]) -> T:
         """Wait for something to become true, while this process runs; the first true answer."""
 
         def asked() -> T | None:

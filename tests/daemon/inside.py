@@ -5,7 +5,6 @@ import json
 import logging
 from collections.abc import Callable, Mapping
 from datetime import datetime
-from types import MappingProxyType
 from typing import Any, Self
 
 from chaosd.api_client.clock import ServerClock
@@ -40,7 +39,7 @@ class Inside:
         clock: AcceleratedClock | VirtualClock,
         name: str,
         grace: float = GRACE,
-        watchers: Mapping[str, Callable[[], datetime]] = MappingProxyType({}),
+        watchers: Mapping[str, Callable[[], datetime]] = frozendict(),
     ) -> None:
         self.name = name
         self.metrics = Metrics("inside")

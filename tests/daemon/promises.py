@@ -12,7 +12,7 @@ from chaosd.schedule.windows import strikeable_until
 from tests.support.sandbox import Removal
 from tests.support.scenes.cluster_side import NAMESPACE, Sandbox
 
-Struck = tuple[Removal, Intent | None]
+type Struck = tuple[Removal, Intent | None]
 
 
 def read_ledger(sandbox: Sandbox) -> Ledger:

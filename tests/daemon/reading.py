@@ -8,7 +8,7 @@ VOID = frozenset("area base br col embed hr img input link meta source track wbr
 # In an SVG these may close themselves.
 SHAPES = frozenset("circle line path rect".split())
 LANDMARKS = ("header", "main", "nav", "footer")
-Attributes = dict[str, str]
+type Attributes = dict[str, str]
 
 
 class Page(HTMLParser):

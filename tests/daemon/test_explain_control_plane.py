@@ -22,7 +22,7 @@ from tests.support.scenes.helper_side import HELPER
 from tests.support.scenes.scene import Scene, configured
 
 OTHER = "kube-apiserver-cp-1"
-Change = Callable[[Cluster], object]
+type Change = Callable[[Cluster], object]
 
 
 def explained(scene: Scene, target: str = "") -> WorkloadExplained:

@@ -26,7 +26,7 @@ from tests.support.scenes.scene import Scene
 from tests.support.scenes.witnesses import DB, SETS, scene_of
 
 LEAST = b'chaosd_witness_operations_total{result="ok"} 3\nchaosd_witness_outage_seconds_total 0\n'
-Serve = Callable[[socket.socket], None]
+type Serve = Callable[[socket.socket], None]
 pytestmark = linux_only
 
 

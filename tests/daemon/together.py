@@ -4,7 +4,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-Scenario = Callable[[Path], None]
+type Scenario = Callable[[Path], None]
 
 
 def together(folder: Path, *scenarios: Scenario) -> None:

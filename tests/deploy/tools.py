@@ -18,7 +18,7 @@ NAMESPACE = "chaosd"
 IMAGE = "registry.example/chaosd"
 VERSION = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 
 def find(name: str) -> Path:

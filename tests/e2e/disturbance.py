@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 import pytest
 
-Stall = tuple[float, float]
+type Stall = tuple[float, float]
 """From when until when a control was held up."""
 
 _PROPERTY = "disturbed"
@@ -26,7 +26,7 @@ class Mismatch:
         return f"{self.text} ({self.disturbance})" if self.disturbance else self.text
 
 
-Play = Callable[[], Iterable[Mismatch]]
+type Play = Callable[[], Iterable[Mismatch]]
 
 
 class Referee:

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Any, Literal
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 HOSTNAME = "kubernetes.io/hostname"
 NGINX = ("nginx", "-c", "/srv/nginx.conf")

@@ -18,7 +18,7 @@ ORDER = [
 ]
 AT_ORDER = UP - 5
 """The machine's uptime when the order was given."""
-Change = Callable[[Machine], object]
+type Change = Callable[[Machine], object]
 
 
 def link(path: Path, target: str) -> None:

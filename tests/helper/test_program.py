@@ -23,7 +23,7 @@ from tests.helper.machines import (
 from tests.support.tables import named_rows
 
 SECOND = timedelta(seconds=1)
-Change = Callable[[Machine], None]
+type Change = Callable[[Machine], None]
 STRUCK, MALFORMED, REFUSED, GONE = 0, 2, 3, 4
 
 

@@ -20,7 +20,7 @@ from chaosd.risks.zones.nodes import Nodes
 from chaosd.victims.node.capacity import capacity_reasons
 from tests.support.tables import named_rows
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 META = {"uid": "1", "creationTimestamp": "2026-01-01T00:00:00Z"}
 TEAM = {"key": "team", "effect": "NoSchedule"}
 

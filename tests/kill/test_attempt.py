@@ -20,7 +20,7 @@ from tests.support.scenes.cluster_side import NAMESPACE
 from tests.support.scenes.process import Hook, Process
 from tests.support.scenes.scene import LEDGER, Scene, changed, codes
 
-Trouble = Callable[[Scene, Process], object]
+type Trouble = Callable[[Scene, Process], object]
 
 
 def reloaded(scene: Scene, process: Process) -> None:

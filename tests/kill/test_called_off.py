@@ -42,7 +42,7 @@ FREEZE = policy(
     action=Action.FREEZE, hold=timedelta(seconds=60), deadline=timedelta(minutes=5), select=WEB
 )
 HTTP = {"readinessProbe": {"httpGet": {"port": 80}, "periodSeconds": 2, "failureThreshold": 2}}
-Change = Callable[[Scene], None]
+type Change = Callable[[Scene], None]
 
 
 def shop(chosen: Policy, replicas: int = 3, needed: int = 2, **options: Any) -> Scene:

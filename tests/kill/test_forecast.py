@@ -45,7 +45,7 @@ from tests.ledger.ledgers import (
 SEED = "5f6c1a3e"
 OFFICE = Windows("UTC", ((Weekly(frozenset(range(5)), 9 * 3600, 17 * 3600),),))
 WORKLOADS = (WEB, API, "shop/StatefulSet/db")
-Rates = Mapping[str, Sequence[Rate]]
+type Rates = Mapping[str, Sequence[Rate]]
 
 
 class Case(NamedTuple):

@@ -28,7 +28,7 @@ from tests.support.scenes.silent_meter import SilentMeter
 from tests.support.scenes.witnesses import DB, SETS
 
 MEMBERS = "shop/StatefulSet/etcd"
-Trouble = Callable[[Scene], None]
+type Trouble = Callable[[Scene], None]
 
 
 def etcd_has_an_alarm(scene: Scene) -> None:

@@ -26,7 +26,7 @@ from tests.support.scenes.scene import LEDGER, WRITES, Scene, changed, configure
 FREEZE = Windows("UTC", (), (Always("freeze"),))
 ONE = Limits(per_hour=1, per_day=1, concurrent=1)
 
-Reload = Callable[[Scene, Process], None]
+type Reload = Callable[[Scene, Process], None]
 
 
 def altered(**fields: Any) -> Reload:

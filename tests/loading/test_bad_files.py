@@ -19,7 +19,7 @@ NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
 FILES = sorted((Path(__file__).parent / "bad").glob("*.yaml"))
 MARK = re.compile(r"# ([!?]) (\S*) ?\| (.*?)(?= # [!?] |$)")
 
-Expected = tuple[str, int | None, str]
+type Expected = tuple[str, int | None, str]
 
 
 def expected(path: Path) -> list[Expected]:

@@ -9,7 +9,7 @@ from chaosd.measure.service.containers import ServingPod
 from tests.measure.pods import META
 
 PORT = 8443  # the Service's
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 
 def box(name: str, *ports: int, probe: Json | None = None, **more: Any) -> Json:

@@ -25,7 +25,7 @@ from chaosd.sandbox.pods import LISTEN_AFTER, Kubelet
 from chaosd.sandbox.server import HttpPods
 from tests.measure.servers import HOST, free_port
 
-Application = Callable[[socket.socket], None]
+type Application = Callable[[socket.socket], None]
 """Reads one HTTP/1 request, and answers it. Without an answer, the caller hangs."""
 
 

@@ -7,7 +7,7 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import add
 from tests.support import scenarios
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 NEIGHBORS_ONLY: Json = {
     "metadata": {"name": "neighbors-only", "namespace": "shop"},
     "spec": {

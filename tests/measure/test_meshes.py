@@ -28,7 +28,7 @@ from tests.support import scenarios
 from tests.support.sandbox import Denial
 from tests.support.scenes.scene import Scene, configured, policy
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 PORT = HTTP["containerPort"]
 APP = {
     "ports": [HTTP],

@@ -16,7 +16,7 @@ from chaosd.measure.service.services import Endpoint, Service, ServiceSlice
 from chaosd.measure.service.serving import Serving, serving
 from tests.measure.pods import META, pod
 
-Exposed = tuple[Service, ServiceSlice]
+type Exposed = tuple[Service, ServiceSlice]
 PROTOCOLS = {"monitor": "http", "db-http": "mysql"}
 
 

@@ -42,7 +42,7 @@ from tests.victims.etcd.stub import Stub, http
 
 pytestmark = pytest.mark.slow
 
-Rates = Callable[[int], tuple[float, float]]
+type Rates = Callable[[int], tuple[float, float]]
 """Successes and errors in one second, by the seconds since the kill."""
 
 

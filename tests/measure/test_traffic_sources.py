@@ -14,7 +14,7 @@ from chaosd.ledger.traffic import AFTER
 from tests.support.traffic import ask
 from tests.tools.monitoring.prometheus import Prometheus
 
-Curve = Callable[[int], float | None]
+type Curve = Callable[[int], float | None]
 """A counter by the seconds since the kill; None while the series is missing."""
 KILLED = time.time() - AFTER
 

@@ -10,7 +10,7 @@ from tests.properties.cases import HOLD, PORTS, READY_PATH, SIDE_PORT, Burst
 from tests.properties.network import OWN_PATH, SERVICE_IP, address_of
 from tests.properties.world import BEGINS, REPLICAS, SUCCESSOR, VICTIM, World
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 _LONG_AGO = after(-86_400)
 _FIRST_CALLER = 10
 _REQUESTS_PER_SECOND = 20

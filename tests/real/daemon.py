@@ -9,7 +9,7 @@ import threading
 import urllib.request
 from collections.abc import Mapping
 from pathlib import Path
-from types import MappingProxyType, TracebackType
+from types import TracebackType
 from typing import Any, Self
 
 from tests.support.outputs import total, with_values
@@ -34,7 +34,7 @@ class Daemon:
         file: Path,
         kubeconfig: Path,
         namespace: str | None,
-        pod: Mapping[str, str] = MappingProxyType({}),
+        pod: Mapping[str, str] = frozendict(),
     ) -> None:
         self.lines: list[dict[str, Any]] = []
         command = [sys.executable, "-m", "chaosd.cli.main", "run", str(file)]

@@ -4,7 +4,6 @@ import json
 import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from types import MappingProxyType
 from typing import Any, Self
 
 from chaosd.k8s.nodes import DRAIN_TAINTS
@@ -109,7 +108,7 @@ class Fleet:
         self,
         *policies: Json,
         replicas: int = 1,
-        env: Mapping[str, str] = MappingProxyType({}),
+        env: Mapping[str, str] = frozendict(),
         **more: Any,
     ) -> Deployed:
         """chaosd, with one drain policy or the given ones, for these nodes alone; ``more`` is for

@@ -12,7 +12,7 @@ from chaosd.kill.limits import DAY, HOUR
 from chaosd.ledger.ledger import Intent, Ledger, Result
 from chaosd.schedule.windows import strikeable_until
 
-Span = tuple[datetime, datetime | None]
+type Span = tuple[datetime, datetime | None]
 _SERVER_TIMEOUT = timedelta(seconds=1)
 """The least that an eviction gives the API server, so how late it may arrive."""
 

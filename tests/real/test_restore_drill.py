@@ -34,7 +34,7 @@ from tests.support.waiting import until
 
 SECRET = "the-password-in-the-backup"
 OTHER_UID = "11111111-2222-3333-4444-555555555555"
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 
 def etcdctl(url: str, *arguments: str, value: bytes = b"") -> None:

@@ -124,7 +124,7 @@ def storm(seed: int) -> Callable[[Scene, Daemon], None]:
     return story
 
 
-Story = Callable[[Scene, Daemon], None]
+type Story = Callable[[Scene, Daemon], None]
 
 
 def told(site: Site, plane: ControlPlane, folder: Path, story: Story) -> None:

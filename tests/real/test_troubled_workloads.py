@@ -32,7 +32,7 @@ SLOW_ROLLOUT = {
     "minReadySeconds": 2,
     "strategy": {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}},
 }
-Rollout = tuple[datetime, datetime]
+type Rollout = tuple[datetime, datetime]
 
 
 class People:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Any
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 MIX = "mix"
 """The label of each pod that names its namespace, for ``kubectl drain --pod-selector``."""

@@ -13,7 +13,7 @@ from chaosd.risks.files.manifests import LocatedObject, build_census
 from chaosd.risks.scan import judge
 from chaosd.sandbox.writes import STRATEGIC_PATCH, apply_patch
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 NOW = datetime(2026, 12, 1, 10, tzinfo=UTC)
 CONTAINER: Json = {

@@ -16,7 +16,7 @@ from tests.support.missing import find_program
 
 pytestmark = pytest.mark.slow
 
-Kubectl = Callable[..., str]
+type Kubectl = Callable[..., str]
 SPEED = 20.0
 
 

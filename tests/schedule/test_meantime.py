@@ -30,7 +30,7 @@ DEADLINE = timedelta(minutes=10)
 START, END = datetime(2026, 1, 5, tzinfo=UTC), datetime(2028, 1, 3, tzinfo=UTC)
 YEARS = END - START  # both clock changes, twice
 WARM_UP = 40 * DAY
-Hour = tuple[int, int]  # weekday, hour of the day
+type Hour = tuple[int, int]  # weekday, hour of the day
 KILLS = 20_000  # about as many are simulated for each case
 
 

@@ -24,7 +24,7 @@ from chaosd.victims.etcd.health import (
 )
 from chaosd.victims.etcd.placement import host_of
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 AT = datetime(2026, 3, 4, 10, tzinfo=UTC)
 
 

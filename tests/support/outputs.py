@@ -6,7 +6,7 @@ from typing import Any
 from prometheus_client import Metric
 from prometheus_client.parser import text_string_to_metric_families as parse
 
-Line = dict[str, Any]
+type Line = dict[str, Any]
 
 
 def with_values(lines: Iterable[Line], event: str, **fields: object) -> list[Line]:

@@ -8,7 +8,7 @@ from chaosd.api_client.retries import RetryPolicy
 from chaosd.http import Reply
 
 NO_RETRIES = RetryPolicy(attempts=1)
-Answer = Reply | Exception | Callable[[], Reply]
+type Answer = Reply | Exception | Callable[[], Reply]
 
 
 def reply(status: int, body: bytes | None = None, **headers: str) -> Reply:

@@ -2,16 +2,13 @@
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 PATIENCE = 60.0
 """Seconds after which something counts as never happening."""
 _PAUSE = 0.02
 
 
-def until(ask: Callable[[], T | None], what: object = "", seconds: float = PATIENCE) -> T:
+def until[T](ask: Callable[[], T | None], what: object = "", seconds: float = PATIENCE) -> T:
     """Ask again and again until the answer is true, and return it; fails after ``seconds``.
 
     ``what`` is said then; of something callable, what it returns.

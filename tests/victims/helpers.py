@@ -20,7 +20,7 @@ FIRST = "containerd://" + "4f" * 32
 SECOND = "containerd://" + "a7" * 32
 PODS = f"/api/v1/namespaces/{HELPER.namespace}/pods"
 BOTH = pytest.mark.parametrize("action", [CRASH, REBOOT])
-Change = Callable[[Lab], None]
+type Change = Callable[[Lab], None]
 EARLY = timedelta(seconds=5)
 """After a strike's reservation: when a helper may still strike."""
 LATE = timedelta(seconds=10) + GRACE + MARGIN + timedelta(seconds=1)

@@ -41,7 +41,7 @@ from tests.support.scenes.scene import Scene, codes, configured, only, policy
 from tests.victims.example_plugin import checked, shown
 
 NAME = TargetKind("tests.example.com/workload")
-Fill = Callable[[Cluster], None]
+type Fill = Callable[[Cluster], None]
 
 
 def brought() -> type[ChangedWorkloads]:

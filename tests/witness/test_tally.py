@@ -11,7 +11,7 @@ from chaosd.witness.tally import Numbers, Options, Tally
 from chaosd.witness.timing import Timing
 from chaosd.witness.writes import RUNS, Outcome, Write
 
-Stamps = dict[int, int]
+type Stamps = dict[int, int]
 
 
 def store_in(server: Stamps, write: Write) -> None:

@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import TypeVar
 
 SLACK = timedelta(seconds=15)
 """From the last look at people's wishes to the request: no longer than a lease is valid."""
@@ -62,11 +61,10 @@ class Kill:
     evicted: bool = True
 
 
-T = TypeVar("T")
-Wishes = Sequence[tuple[datetime, object]]
+type Wishes = Sequence[tuple[datetime, object]]
 
 
-def wished(history: Sequence[tuple[datetime, T]], at: datetime) -> list[T]:
+def wished[T](history: Sequence[tuple[datetime, T]], at: datetime) -> list[T]:
     """What was wished at some moment of the seconds before ``at``."""
     old = [wish for when, wish in history if when <= at - SLACK]
     return old[-1:] + [wish for when, wish in history if at - SLACK < when <= at]

@@ -11,7 +11,7 @@ from typing import Any
 
 from tests.years.decoders import keys_in_source
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 ODD = "a/b\n\r\t\x1b[31m\x9b2J\x07\x00<script>alert(1)</script> {0} %s `'\"\\ \u202e😀 ../?#"
 INT32 = 2**31 - 1

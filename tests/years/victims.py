@@ -15,7 +15,7 @@ from tests.support.consent import consent
 from tests.support.etcd import EtcdOfPods
 
 HELPERS = "chaosd-helper"
-Carry = Callable[[str, Callable[[], Any], float], Any]
+type Carry = Callable[[str, Callable[[], Any], float], Any]
 """Has something done outside of a process: what, how, and for how many seconds at most."""
 
 

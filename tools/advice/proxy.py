@@ -34,7 +34,7 @@ http {{
 }}
 """
 
-Configure = Callable[[int, int], tuple[str, ...]]
+type Configure = Callable[[int, int], tuple[str, ...]]
 """Writes a proxy's settings for its own port and the application's, and returns its command."""
 
 

@@ -42,7 +42,7 @@ from tools.benchmarks.figures import Figure, as_table, console, keep_better, mis
 from tools.benchmarks.lab import Lab, Scale
 from tools.benchmarks.timing import HAS_PROC
 
-Measure = Callable[[Lab], Iterator[Figure]]
+type Measure = Callable[[Lab], Iterator[Figure]]
 
 BENCHMARKS: Mapping[str, Measure] = {
     "schedule": bench_schedule.measure,

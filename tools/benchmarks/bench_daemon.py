@@ -9,7 +9,6 @@ import time
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack
 from datetime import timedelta
-from types import MappingProxyType
 from typing import NamedTuple
 
 from chaosd.api_client.api import Api
@@ -54,7 +53,7 @@ class Case(NamedTuple):
     name: str
     configuration: str
     kills: int = 0
-    environ: Mapping[str, str] = MappingProxyType({})
+    environ: Mapping[str, str] = frozendict()
     max_idle_percent: float = MAX_IDLE_PERCENT_MANY_POLICIES
 
 

@@ -26,7 +26,7 @@ _TIME_HEADROOM = 2.0
 times can only show a doubling, or growth that is worse than linear."""
 _OTHER_HEADROOM = 1.1
 
-Limits = Mapping[str, float]
+type Limits = Mapping[str, float]
 """The budgets of one benchmark, by the full names of its figures."""
 
 

@@ -8,10 +8,7 @@ import sys
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from types import MappingProxyType
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 ROOT = Path(__file__).parents[2]
 _DROPPED_PREFIXES = ("CHAOSD_", "KUBE", "POD_")
@@ -26,7 +23,7 @@ def environment() -> dict[str, str]:
 
 
 def start(
-    *arguments: str, extra_environ: Mapping[str, str] = MappingProxyType({}), **options: Any
+    *arguments: str, extra_environ: Mapping[str, str] = frozendict(), **options: Any
 ) -> subprocess.Popen[str]:
     """Start Python in the repository's root, with ``extra_environ`` added to its environment."""
     command = [sys.executable, *arguments]
@@ -34,7 +31,7 @@ def start(
     return subprocess.Popen(command, cwd=ROOT, env=environ, text=True, **options)
 
 
-def run(function: Callable[..., T], **arguments: Any) -> T:
+def run[T](function: Callable[..., T], **arguments: Any) -> T:
     """Call a function of a module in a process of its own; arguments and result are JSON."""
     # `python -m tools.benchmarks.name` calls its module __main__; children know it by its own name.
     name = f"{function.__module__}:{function.__qualname__}"
@@ -46,7 +43,9 @@ def run(function: Callable[..., T], **arguments: Any) -> T:
     return result
 
 
-def until(check: Callable[[], T], what: object, seconds: float = TIMEOUT, every: float = 0.01) -> T:
+def until[T](
+    check: Callable[[], T], what: object, seconds: float = TIMEOUT, every: float = 0.01
+) -> T:
     """Poll ``check`` and return its first true result. Raises TimeoutError, naming ``what``."""
     deadline = time.monotonic() + seconds
     while True:

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from http import HTTPStatus
 from pathlib import Path
 from types import TracebackType
-from typing import Any, Self
+from typing import Any, Self, override
 from urllib.error import HTTPError, URLError
 from urllib.request import urlopen
 
@@ -90,6 +90,7 @@ class Daemon:
         if code and error is None:
             raise RuntimeError(f"it ended with exit code {code}: {self}")
 
+    @override
     def __repr__(self) -> str:
         return f"chaosd run said\n{self._log.read_text(errors='replace')}"
 

@@ -3,6 +3,7 @@
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
+from typing import override
 
 from rich.console import Console
 from rich.table import Table
@@ -22,6 +23,7 @@ class Budget:
     def is_exceeded(self) -> bool:
         return self.cost > self.limit
 
+    @override
     def __str__(self) -> str:
         return f"{'OVER: ' if self.is_exceeded else ''}{number(self.cost)} of {number(self.limit)}"
 

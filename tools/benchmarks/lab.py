@@ -5,12 +5,10 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from tools.benchmarks import children
 from tools.benchmarks.cluster import SimulatedCluster
-
-T = TypeVar("T")
 
 CACHE = children.ROOT / ".tools"
 """Where filled stores of real API servers are kept."""
@@ -119,7 +117,7 @@ class Lab:
         cluster = SimulatedCluster(scale.deployments, scale.pods_each, nodes, scale.opted_in)
         return self._open.enter_context(cluster)
 
-    def run(self, function: Callable[..., T], **arguments: Any) -> T:
+    def run[T](self, function: Callable[..., T], **arguments: Any) -> T:
         """Call a function, in a child process if the scale is ``isolated``."""
         call = partial(children.run, function) if self.scale.isolated else function
         return call(**arguments)

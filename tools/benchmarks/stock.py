@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from tools.benchmarks import big_nodes, big_pods
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 CREATED = "2026-01-05T08:00:00Z"
 PODS_EACH = 5

@@ -3,9 +3,7 @@
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import NamedTuple, TypeVar
-
-T = TypeVar("T")
+from typing import NamedTuple
 
 PROC = Path("/proc")
 HAS_PROC = (PROC / "self" / "status").exists()
@@ -19,14 +17,14 @@ class Memory(NamedTuple):
     private: float
 
 
-def cpu_seconds(work: Callable[[], T]) -> tuple[float, T]:
+def cpu_seconds[T](work: Callable[[], T]) -> tuple[float, T]:
     """Run it once: its CPU seconds and its result."""
     begin = time.process_time()
     result = work()
     return time.process_time() - begin, result
 
 
-def fastest(jobs: Mapping[T, Callable[[], object]], rounds: int) -> dict[T, float]:
+def fastest[T](jobs: Mapping[T, Callable[[], object]], rounds: int) -> dict[T, float]:
     """Return the CPU seconds of each job's fastest run.
 
     Every round runs each job once, so noise affects all of them and their ratios stay valid.

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import timedelta
 from pathlib import Path
+from typing import override
 
 import yaml
 
@@ -55,6 +56,7 @@ class MixedFleet(Fleet):
         super().__init__(size, seed=seed)
         self.nodes = [name for _, name in self.cluster.keys("nodes")]
 
+    @override
     def _fill(self, cluster: Cluster) -> None:
         services = self.services.values()
         replicas = deal(_REPLICAS, len(services), self._random)

@@ -29,7 +29,7 @@ from chaosd.measure.shutdown.check import EndpointSnapshot, Sample, Timeline, ev
 from chaosd.measure.shutdown.ending import PodExit, evaluate_ending
 from tools.fleet.services import Service
 
-_Span = tuple[float, float]
+type _Span = tuple[float, float]
 _SAMPLES_PER_SECOND = 2
 _SUCCESSOR_READY = 4.0
 _EXIT = 11.0

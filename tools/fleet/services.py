@@ -4,7 +4,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from random import Random
-from typing import TypeVar
 
 from chaosd.evidence.codes import (
     DROPS_CONNECTIONS,
@@ -12,8 +11,6 @@ from chaosd.evidence.codes import (
     READY_TOO_EARLY,
     STAYS_IN_SERVICE,
 )
-
-T = TypeVar("T")
 
 FULL_SIZE = 300
 CHARTS = {
@@ -126,7 +123,7 @@ def make_services(size: int, random: Random) -> dict[str, Service]:
     return services
 
 
-def deal(counts: Mapping[T, int], size: int, random: Random) -> list[T]:
+def deal[T](counts: Mapping[T, int], size: int, random: Random) -> list[T]:
     """Pick each value once and the rest in proportion, in random order."""
     rest = [value for value, count in counts.items() for _ in range(count - 1)]
     missing = size - len(counts)

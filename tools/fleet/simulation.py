@@ -10,6 +10,7 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
 from random import Random
+from typing import override
 
 from chaosd.config.model import Configuration
 from chaosd.evidence.fleet.judgement import Evidence
@@ -50,6 +51,7 @@ def read_live_file() -> str:
 
 
 class _Log(Tape):
+    @override
     def observed(self, context: object) -> None:
         """Build no status: nobody reads it."""
 
@@ -57,7 +59,8 @@ class _Log(Tape):
 class _LastingSurveys(RecentSurveys):
     """Keeps a survey until a team changes something, instead of a minute. It would be the same."""
 
-    def candidates(self, scope: Scope, target: Target, boot: float) -> Iterable[Candidate]:  # noqa: ARG002
+    @override
+    def candidates(self, scope: Scope, target: Target, boot: float) -> Iterable[Candidate]:
         return super().candidates(scope, target, 0)
 
 

@@ -2,8 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
-from types import MappingProxyType
-from typing import NamedTuple, Protocol, Self, TypeVar
+from typing import NamedTuple, Protocol, Self
 
 from grafana_foundation_sdk.builders import (
     bargauge,
@@ -52,12 +51,12 @@ MIN_STEP = "1m"
 MAX_BARS = 96
 """How many bars fit side by side. Over one day, each covers 15 minutes."""
 
-ValueLabels = Mapping[int, tuple[str, str]] | Mapping[str, tuple[str, str]]
+type ValueLabels = Mapping[int, tuple[str, str]] | Mapping[str, tuple[str, str]]
 """The display text and colour of each value."""
-_NO_VALUE_LABELS: ValueLabels = MappingProxyType({})
-Thresholds = tuple[tuple[float | None, str], ...]
+_NO_VALUE_LABELS: ValueLabels = frozendict()
+type Thresholds = tuple[tuple[float | None, str], ...]
 """Pairs of lower bound and colour. The first has no lower bound."""
-Colours = Mapping[str, str]
+type Colours = Mapping[str, str]
 """The colours of series, by a regular expression for their names."""
 
 
@@ -82,9 +81,6 @@ class PanelBuilder(Protocol):
     def height(self, h: int, /) -> Self: ...
     def interval(self, interval: str, /) -> Self: ...
     def with_target(self, target: prometheus.Dataquery, /) -> Self: ...
-
-
-P = TypeVar("P", bound=PanelBuilder)
 
 
 class PanelInfo(NamedTuple):
@@ -309,7 +305,7 @@ def table_targets(exprs: Sequence[str]) -> list[prometheus.Dataquery]:
     ]
 
 
-def finish_panel(panel: P, info: PanelInfo, *targets: prometheus.Dataquery) -> P:
+def finish_panel[P: PanelBuilder](panel: P, info: PanelInfo, *targets: prometheus.Dataquery) -> P:
     """Give a panel its title, size and queries."""
     panel = panel.title(info.title).description(info.description).datasource(DATASOURCE)
     panel = panel.span(info.width).height(info.height).interval(MIN_STEP)

@@ -20,7 +20,7 @@ from tools.monitoring.build import DATASOURCE, PURPLE, Row
 from tools.monitoring.exported_namespace import rewrite_dashboard
 from tools.monitoring.promql import CLUSTER, VICTIMS, selector
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 PANELS_WITH_KILL_MARKS = (
     "Policy state",

@@ -16,6 +16,7 @@ Behind the pod's own proxy, only a witness counts: the proxy goes on reading, so
 
 import math
 from functools import cached_property
+from typing import override
 
 from msgspec.structs import replace
 
@@ -62,6 +63,7 @@ class CallersCheck(AdditionalCheck):
     """
 
     @classmethod
+    @override
     def applies_to(cls, main: Check) -> bool:
         if facts_of(main.kind.action).check is not CheckName.FREEZE:
             return False
@@ -107,6 +109,7 @@ class CallersCheck(AdditionalCheck):
         return None
 
     @property
+    @override
     def over_limit_at(self) -> float | None:
         if any(caller.is_stuck for caller in self.harmed):
             return -math.inf  # no change to other pods makes a caller stay on this one
@@ -114,6 +117,7 @@ class CallersCheck(AdditionalCheck):
         return None if frozen_at is None else frozen_at + self.record.limit
 
     @cached_property
+    @override
     def result(self) -> AdditionalResult:
         if self.harmed:
             worst = self.harmed[0]
@@ -140,6 +144,7 @@ class CallersCheck(AdditionalCheck):
         has_let_go = tested is not None and tested.has_let_go and tested.has_opted_in
         return record.were_freed or (has_let_go and not record.why)
 
+    @override
     def is_excused_by(self, witnessed: Witnessed | None) -> bool:
         """A witness overrules the sockets. Only a store's overrules a stuck, opted-in caller."""
         if any(caller.is_stuck and caller.has_opted_in for caller in self.harmed):
@@ -156,6 +161,7 @@ class CallersCheck(AdditionalCheck):
         seen = describe_stay(caller, self.main.workload, self.main.shown.freeze)
         return Weakness(CALLER_STAYS, seen, suggest_caller_fix(caller), caller=caller.workload)
 
+    @override
     def add_blind_spots(self, coverage: Coverage) -> Coverage:
         effect = self.result.effect
         if effect is Effect.UNCHECKED or self.is_overruled:

@@ -4,6 +4,8 @@ For example, chaosd blocks a pod's traffic to its database for 30 s. Requests ma
 but must succeed soon afterwards. A cut that dropped no packet tested nothing, and is not measured.
 """
 
+from typing import override
+
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.base import BesideWitness, Check, not_measured
@@ -35,6 +37,7 @@ class CutCheck(Check):
 
     histogram = "chaosd_cut_recovery_seconds"
 
+    @override
     def judge(self) -> ServiceCheck:
         result = check_cut(self.shown, self.workload)
         witnessed = self.shown.witnesses.get(self.workload, Witnessed())
@@ -50,6 +53,7 @@ class CutCheck(Check):
         return self.shown.cut or CutOff("its dependency")
 
     @property
+    @override
     def basis(self) -> Basis:
         """What the result rests on."""
         if not self.is_measured:
@@ -62,15 +66,18 @@ class CutCheck(Check):
         return self.basis in (Basis.PATH, Basis.PROBE_PATH)
 
     @property
+    @override
     def could_have_failed(self) -> bool:
         return self.has_requests and not self.result.stops_at_proxy
 
+    @override
     def over_limit_at(self, tolerated: float) -> float | None:
         record = self.shown.cut_pod or self.cut
         if record.well_by is None:
             return None
         return self.moments.failing_from(record.well_by) or record.well_by
 
+    @override
     def beside(self, witnessed: Witnessed) -> BesideWitness:
         """Count a store's witness if it saw an outage, or replicas in sync.
 
@@ -85,21 +92,25 @@ class CutCheck(Check):
         )
 
     @property
+    @override
     def subject(self) -> str | None:
         return self.shown.cut.dependency if self.shown.cut else None
 
     @property
+    @override
     def seconds(self) -> float | None:
         pod = self.shown.cut_pod
         return pod.well_after if pod and self.cut.packets else None
 
     @property
+    @override
     def failure(self) -> Weakness:
         name = self.cut.dependency
         seen = f"it stayed broken after {name} was back, because {self.result.why}"
         return Weakness(STAYS_BROKEN, seen, _RECONNECT.format(name), self.subject)
 
     @property
+    @override
     def coverage(self) -> Coverage:
         """How the pod was checked, and whether reconnecting is a blind spot.
 

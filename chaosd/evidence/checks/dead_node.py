@@ -5,6 +5,8 @@ frontend goes on accepting connections, but never answers half of their requests
 are proof here, as in a freeze.
 """
 
+from typing import override
+
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.base import BesideWitness
@@ -27,9 +29,11 @@ class DeadNodeCheck(ServingCheck):
     """Judges by the Service check, whose sampler has left out the time that blames nobody."""
 
     @property
+    @override
     def could_have_failed(self) -> bool:
         return super().could_have_failed and self.basis is not Basis.CONNECTIONS
 
+    @override
     def beside(self, witnessed: Witnessed) -> BesideWitness:
         usual = super().beside(witnessed)
         return replace(
@@ -50,6 +54,7 @@ class DeadNodeCheck(ServingCheck):
         return dead.is_stuck or tried - dead.last_failure <= _LAST_SECONDS
 
     @property
+    @override
     def failure(self) -> Weakness | None:
         dead = self.result.dead
         # A pod that refuses connections isn't waiting for another one.

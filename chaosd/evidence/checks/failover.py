@@ -7,6 +7,7 @@ Lease, and some slack.
 
 from collections.abc import Iterator
 from datetime import datetime, timedelta
+from typing import override
 
 from chaosd.actions import facts_of
 from chaosd.config.model import MAX_FREEZE
@@ -37,6 +38,7 @@ class FailoverCheck(Check):
     failure_code = SLOW_FAILOVER
     histogram = "chaosd_failover_seconds"
 
+    @override
     def judge(self) -> ServiceCheck:
         return check_failover(self.shown.failover)
 
@@ -71,11 +73,13 @@ class FailoverCheck(Check):
         return step_to_outlast(max(limit, find_unreached_limit(self.shown, self.workload) or 0))
 
     @property
+    @override
     def basis(self) -> Basis:
         is_untimed = self.result.served is Served.YES and self._is_label_stale
         return Basis.FAILOVER if self.is_measured and not is_untimed else Basis.NOTHING
 
     @property
+    @override
     def could_have_failed(self) -> bool:
         """Whether a failover was timed, and the workload keeps no data.
 
@@ -86,6 +90,7 @@ class FailoverCheck(Check):
         return is_timed and not was_saved
 
     @property
+    @override
     def has_met_failure(self) -> bool:
         """A victim that leads again has shown how fast it restarts, but no failover."""
         return not self.has_same_leader
@@ -97,6 +102,7 @@ class FailoverCheck(Check):
         has_restarted = pod is not None and pod.restarted
         return facts_of(self.kind.action).lasts and self.has_same_leader and not has_restarted
 
+    @override
     def beside(self, witnessed: Witnessed) -> BesideWitness:
         failed = self.shown.failover if self.result.served is Served.NO else None
         return BesideWitness(
@@ -105,6 +111,7 @@ class FailoverCheck(Check):
             is_proof=self._step_to_prove is None,
         )
 
+    @override
     def over_limit_at(self, tolerated: float) -> float | None:
         failover, hit = self.shown.failover, self.moments.hit
         if failover is None or hit is None:
@@ -127,18 +134,22 @@ class FailoverCheck(Check):
         return self._step_to_outlast_failover(failover)
 
     @classmethod
+    @override
     def is_stored(cls, shown: Shown) -> bool:
         return shown.failover is not None
 
     @classmethod
+    @override
     def stored_by(cls, intent: Intent, judged_at: datetime, *, is_sampled: bool) -> datetime:
         return max(judged_at, intent.recover_by) + _STORE_TIME
 
     @property
+    @override
     def seconds(self) -> float | None:
         return timed_seconds(self.shown.failover)
 
     @property
+    @override
     def coverage(self) -> Coverage:
         spots = []
         if self.has_same_leader:

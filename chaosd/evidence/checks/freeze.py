@@ -6,6 +6,7 @@ stay on it for good. So a pass at a gRPC port, for example, names open channels 
 
 from collections.abc import Iterable, Iterator
 from datetime import datetime
+from typing import override
 
 from msgspec.structs import replace
 
@@ -30,10 +31,12 @@ class FreezeCheck(ServingCheck):
     histogram = "chaosd_freeze_impact_seconds"
 
     @property
+    @override
     def seconds(self) -> float | None:
         return self.shown.freeze.callers_failed if self.shown.freeze else None
 
     @classmethod
+    @override
     def stored_by(cls, intent: Intent, judged_at: datetime, *, is_sampled: bool) -> datetime | None:
         # The Service of a container that restarted while frozen is tried until the hold is over.
         held_until = intent.freeze.until if intent.freeze else judged_at
@@ -51,9 +54,11 @@ class FreezeCheck(ServingCheck):
         return find_unreached_limit(self.shown, self.workload)
 
     @property
+    @override
     def could_have_failed(self) -> bool:
         return super().could_have_failed and not was_saved_by_thaw(self.shown, self.workload)
 
+    @override
     def beside(self, witnessed: Witnessed) -> BesideWitness:
         usual = super().beside(witnessed)
         is_in_doubt = self._may_hide_failures or self.unreached_limit or self._may_be_elsewhere
@@ -84,6 +89,7 @@ class FreezeCheck(ServingCheck):
         out_at = pod.held if pod.restarted and pod.left_service is None else pod.left_service
         return out_at is None or out_at > pod.tolerance
 
+    @override
     def _beyond_tries(self) -> Iterator[BlindSpot]:
         # Each try is a new connection, but a channel stays on the pod that it has.
         if self.result.grpc:

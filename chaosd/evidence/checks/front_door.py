@@ -6,6 +6,7 @@ that unrelated errors would look the same.
 """
 
 from functools import cached_property
+from typing import override
 
 from msgspec.structs import replace
 
@@ -56,6 +57,7 @@ class FrontDoorCheck(AdditionalCheck):
     covers = Blind.LOAD_BALANCER
 
     @classmethod
+    @override
     def applies_to(cls, main: Check) -> bool:
         if main.shown.front_door is None or main.kind.costs_an_outage:
             return False
@@ -72,6 +74,7 @@ class FrontDoorCheck(AdditionalCheck):
         return self.door.served in (Served.YES, Served.NO)
 
     @property
+    @override
     def over_limit_at(self) -> float | None:
         missing = MIN_TOGETHER
         for burst in self.door.failures:
@@ -82,6 +85,7 @@ class FrontDoorCheck(AdditionalCheck):
         return None
 
     @cached_property
+    @override
     def result(self) -> AdditionalResult:
         door = self.door
         seen = AdditionalResult(
@@ -103,6 +107,7 @@ class FrontDoorCheck(AdditionalCheck):
         is_doubtful = door.why and door.together and door.cause is not DoorCause.FAILS_BEFORE
         return replace(seen, effect=Effect.DOUBTS) if is_doubtful else seen
 
+    @override
     def is_cleared_by(self, later: Check, witnessed: Witnessed | None) -> bool:
         # If the Service failed too, the door may only have passed its errors on.
         if self.main.result.served is Served.NO:
@@ -113,6 +118,7 @@ class FrontDoorCheck(AdditionalCheck):
         # With several routes, the one that failed may still be there.
         return door.route == self.door.route or not door.other
 
+    @override
     def add_blind_spots(self, coverage: Coverage) -> Coverage:
         door = self.door
         workload = self.main.workload

@@ -14,6 +14,7 @@ weakness, because the suggested settings aren't known to help there.
 """
 
 from functools import cached_property
+from typing import override
 
 from msgspec.structs import replace
 
@@ -46,6 +47,7 @@ class KeptConnectionCheck(AdditionalCheck):
     """Judges the requests on one open connection, which the Service check's new ones can't see."""
 
     @classmethod
+    @override
     def applies_to(cls, main: Check) -> bool:
         if main.kind.costs_an_outage:
             return False
@@ -126,6 +128,7 @@ class KeptConnectionCheck(AdditionalCheck):
         return Effect.WITHHOLDS_PASS if has_unseen_harm else Effect.PASSES
 
     @cached_property
+    @override
     def result(self) -> AdditionalResult:
         kept = self.kept
         return AdditionalResult(
@@ -138,6 +141,7 @@ class KeptConnectionCheck(AdditionalCheck):
         )
 
     @property
+    @override
     def over_limit_at(self) -> float | None:
         kept = self.kept
         if errors := self._own_errors:
@@ -148,6 +152,7 @@ class KeptConnectionCheck(AdditionalCheck):
             limit = EVICTION_LIMIT
         return run.first + limit if run else None
 
+    @override
     def is_cleared_by(self, later: Check, witnessed: Witnessed | None) -> bool:
         had_requests = self.main.result.method in (Method.PROBE_PATH, Method.PATH)
         if had_requests and later.result.method is Method.CONNECTIONS:
@@ -157,6 +162,7 @@ class KeptConnectionCheck(AdditionalCheck):
         retest = KeptConnectionCheck(later)
         return retest.result.effect is not Effect.SUSPECTS or retest.is_excused_by(witnessed)
 
+    @override
     def add_blind_spots(self, coverage: Coverage) -> Coverage:
         main = self.main
         if self.result.effect is Effect.FAILS and not main.is_measured:

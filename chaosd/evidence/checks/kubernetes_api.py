@@ -8,6 +8,7 @@ fails. An API server on the victim's own node doesn't count.
 from collections.abc import Iterator
 from datetime import datetime
 from functools import partial
+from typing import override
 
 from chaosd.config.model import ETCD
 from chaosd.evidence.api_figures import describe_worst_stall
@@ -47,6 +48,7 @@ class KubernetesApiCheck(Check):
         """Whether the victim is an etcd member, and not an API server."""
         return WorkloadKey.parse(self.workload).kind == ETCD
 
+    @override
     def judge(self) -> ServiceCheck:
         stall = max((server.stall for server in self.reads.judged), default=0.0)
         if stall >= STALL_LIMIT:
@@ -75,11 +77,13 @@ class KubernetesApiCheck(Check):
                 )
 
     @property
+    @override
     def could_have_failed(self) -> bool:
         # Whether clients leave a crashed API server is up to a balancer that chaosd doesn't see.
         return self.is_of_etcd
 
     @property
+    @override
     def coverage(self) -> Coverage:
         spot = partial(BlindSpot, self.workload)
         spots = [spot(Blind.STAYS_DOWN, "a member that stays down")] if self.is_of_etcd else []
@@ -89,18 +93,22 @@ class KubernetesApiCheck(Check):
         return Coverage(Basis.API_READS, blind_spots=tuple(spots))
 
     @property
+    @override
     def failure(self) -> Weakness:
         stall = describe_worst_stall(self.reads, is_of_etcd=self.is_of_etcd)
         return Weakness(API_STALLS, stall, _ETCD_FIX if self.is_of_etcd else _SERVER_FIX)
 
     @property
+    @override
     def seconds(self) -> float | None:
         return self.result.seconds if self.is_measured else None
 
     @classmethod
+    @override
     def is_stored(cls, shown: Shown) -> bool:
         return not shown.awaits_api_reads
 
     @classmethod
+    @override
     def stored_by(cls, intent: Intent, judged_at: datetime, *, is_sampled: bool) -> datetime:
         return judged_at + STORE_TIME

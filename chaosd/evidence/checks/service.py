@@ -7,6 +7,7 @@ its application. Such a pass is no proof, and the ``coverage`` names the step th
 
 from collections.abc import Iterator
 from datetime import datetime
+from typing import override
 
 from msgspec.structs import replace
 
@@ -65,6 +66,7 @@ _LIST_READY_PODS = (
 class ServingCheck(Check):
     """Judges by the Service check: requests, connections, or else the endpoints."""
 
+    @override
     def judge(self) -> ServiceCheck:
         if self.kind.costs_an_outage:
             return self.shown.outage or ServiceCheck()
@@ -79,6 +81,7 @@ class ServingCheck(Check):
         return facts_of(self.kind.action).is_graceful
 
     @property
+    @override
     def basis(self) -> Basis:
         """What the result rests on."""
         if not self.is_measured:
@@ -86,6 +89,7 @@ class ServingCheck(Check):
         return basis_of_tries(self.result, Basis.ENDPOINTS)
 
     @property
+    @override
     def could_have_failed(self) -> bool:
         if self.result.stops_at_proxy or self.result.worker:
             return False
@@ -95,6 +99,7 @@ class ServingCheck(Check):
         return basis in (Basis.PROBE_PATH, Basis.PATH)
 
     @property
+    @override
     def failure(self) -> Weakness | None:
         result = self.result
         if result.cause is CheckCause.OVERLOAD:
@@ -108,6 +113,7 @@ class ServingCheck(Check):
             return Weakness(LISTS_UNREADY_PODS, seen, _LIST_READY_PODS)
         return None
 
+    @override
     def beside(self, witnessed: Witnessed) -> BesideWitness:
         # The witness has been through any chance failover. For a store's other ports, a witness is
         # what chaosd would advise.
@@ -125,10 +131,12 @@ class ServingCheck(Check):
         )
 
     @classmethod
+    @override
     def stored_by(cls, intent: Intent, judged_at: datetime, *, is_sampled: bool) -> datetime | None:
         return judged_at + STORE_TIME if is_sampled else None
 
     @property
+    @override
     def coverage(self) -> Coverage:
         coverage = self._coverage_of_tries()
         if Routing.SESSIONS not in self.result.routing:

@@ -6,6 +6,7 @@ is NOT SURVIVED.
 """
 
 from functools import cached_property
+from typing import override
 
 from msgspec.structs import replace
 
@@ -30,6 +31,7 @@ class RealTrafficCheck(AdditionalCheck):
     """
 
     @classmethod
+    @override
     def applies_to(cls, main: Check) -> bool:
         if find_real_errors(main.shown, main.workload) is None:
             return False
@@ -55,6 +57,7 @@ class RealTrafficCheck(AdditionalCheck):
         return bool(self._code and self._counted) and self.result.effect is Effect.DOUBTS
 
     @cached_property
+    @override
     def result(self) -> AdditionalResult:
         counted = self._counted
         other_kill = describe_other_kill(counted)
@@ -72,15 +75,18 @@ class RealTrafficCheck(AdditionalCheck):
             why = f"real traffic had errors that this kill may have caused ({self._errors.why})"
         return AdditionalResult(Effect.DOUBTS, why=why)
 
+    @override
     def is_cleared_by(self, later: Check, witnessed: Witnessed | None) -> bool:
         """Only a kill with enough calm traffic would have shown the errors again."""
         return self._code in later.shown.passed
 
+    @override
     def add_blind_spots(self, coverage: Coverage) -> Coverage:
         if self.result.effect is Effect.FAILS and self.main.result.served is not Served.NO:
             return replace(coverage, basis=Basis.REAL_TRAFFIC, port="")
         return coverage
 
+    @override
     def is_excused_by(self, witnessed: Witnessed | None) -> bool:
         """Whether the outage that a store's witness saw may explain all errors.
 

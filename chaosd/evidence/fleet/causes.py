@@ -41,7 +41,7 @@ _MIN_CHART_SHARE = 0.1
 _MAX_NAME_LENGTH = 63
 _MAX_SETTINGS_LENGTH = 260
 
-_Member = tuple[Judgement, ToFix]
+type _Member = tuple[Judgement, ToFix]
 
 
 class Share(Struct, frozen=True):

@@ -11,7 +11,6 @@ Everything here is counted from the workloads' finished entries. It judges no ki
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date, datetime, time, timedelta
-from typing import TypeVar
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct
@@ -30,7 +29,6 @@ _WEEK = timedelta(weeks=1)
 _PASSED = "Passed, but not fully tested"
 _RECOVERED = "Good so far, but not passed yet"
 _STAND_IN = {ServiceStatus.RECOVERED: "without a test of a real page"}
-_Code = TypeVar("_Code", bound=str)
 
 
 class Counts(Struct, frozen=True, rename="camel"):
@@ -232,10 +230,10 @@ def _is_lately_fixed(service: Judgement, now: datetime) -> bool:
     return any(now - fix.at <= FIXED_SPAN for fix in service.fixed if not fix.caller)
 
 
-def _group(
-    pairs: Iterable[tuple[_Code, Judgement]], phrases: Mapping[_Code, str]
+def _group[Code: str](
+    pairs: Iterable[tuple[Code, Judgement]], phrases: Mapping[Code, str]
 ) -> tuple[Group, ...]:
-    members: dict[_Code, list[str]] = {}
+    members: dict[Code, list[str]] = {}
     for obstacle, service in pairs:
         members.setdefault(obstacle, []).append(service.workload)
     groups = (

@@ -10,6 +10,7 @@ proved. It is no cache: it lasts for one report or scan.
 
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
+from typing import override
 
 import msgspec
 
@@ -46,6 +47,7 @@ class RecentAssessments(Mapping[str, list[WorkloadAssessment]]):
         else:
             self._entries.setdefault(kill.workload, []).append(to_json(kill))
 
+    @override
     def __getitem__(self, workload: str) -> list[WorkloadAssessment]:
         assessments = []
         for entry in self._entries[workload]:
@@ -55,11 +57,14 @@ class RecentAssessments(Mapping[str, list[WorkloadAssessment]]):
                 assessments += assess_workloads(_DECODER.decode(entry)).values()
         return without_false_passes(assessments)
 
+    @override
     def __contains__(self, workload: object) -> bool:
         return workload in self._entries
 
+    @override
     def __iter__(self) -> Iterator[str]:
         return iter(self._entries)
 
+    @override
     def __len__(self) -> int:
         return len(self._entries)

@@ -28,7 +28,7 @@ MAX_SERVICES = 5000
 _STATUSES = {str(status): status for status in ServiceStatus}
 
 _Seconds = Annotated[int, Meta(ge=0, lt=2**36)]
-_Change = tuple[_Seconds, str]
+type _Change = tuple[_Seconds, str]
 """Unix seconds and a status. That is plain text, so that a later release can add one."""
 
 

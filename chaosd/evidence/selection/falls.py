@@ -38,8 +38,8 @@ class Fall(Struct, frozen=True):
     of_bystander: Failure
 
 
-FallsByVictim = Mapping[str, Sequence[Fall]]
-IsForgiven = Callable[[str, PastKill], bool]
+type FallsByVictim = Mapping[str, Sequence[Fall]]
+type IsForgiven = Callable[[str, PastKill], bool]
 """Whether somebody has forgiven this workload since that kill."""
 
 

@@ -28,7 +28,7 @@ from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import workload_hash
 
-Failures = Mapping[tuple[str, FailureKind], Failure]
+type Failures = Mapping[tuple[str, FailureKind], Failure]
 """By workload and kind of failure."""
 
 

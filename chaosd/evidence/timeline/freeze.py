@@ -5,6 +5,7 @@ of the Service check.
 """
 
 from collections.abc import Iterator
+from typing import override
 
 from chaosd.evidence.figures import describe_frozen_pod, in_seconds
 from chaosd.evidence.timeline.context import NOT_RECORDED
@@ -26,6 +27,7 @@ from chaosd.text import as_sentence
 class FreezeRows(ServiceRows):
     """The Service check's rows, plus whether the frozen pod left its Service, and its thaw."""
 
+    @override
     def _left_service(self) -> Entry:
         frozen = self._shown.freeze
         if frozen is None:
@@ -43,6 +45,7 @@ class FreezeRows(ServiceRows):
         when = "never" if frozen.stayed else "no time recorded"
         return Row("left", label, when, (), tone, note)
 
+    @override
     def _comeback(self) -> Iterator[Entry]:
         yield self._thaw()
         yield from super()._comeback()

@@ -66,7 +66,7 @@ class Unmeasured(Struct, frozen=True):
     why: str
 
 
-Entry = Row | Unmeasured
+type Entry = Row | Unmeasured
 
 
 def whole_seconds(seconds: float) -> str:

@@ -50,7 +50,7 @@ class PodState(Struct, frozen=True, gc=False):
     is_deleting: bool
 
 
-Workloads = dict[WorkloadKey, dict[str, PodState]]
+type Workloads = dict[WorkloadKey, dict[str, PodState]]
 """The pods of each workload, by UID."""
 
 

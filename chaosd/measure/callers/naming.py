@@ -32,7 +32,7 @@ _MAX_SEARCHES = 10
 """Outside the victim's namespace. For each address, the API server scans all pods."""
 _MAX_WORKLOADS = 10
 
-OwnerOf = Callable[[Object, Object], str]
+type OwnerOf = Callable[[Object, Object], str]
 """Names the owner of a workload, given the workload and its namespace."""
 
 

@@ -31,7 +31,7 @@ from chaosd.measure.client.wire import SYSTEM_SOCKETS, BadAnswer, Silence, Socke
 from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.shutdown.check import Sample
 
-Start = Callable[[Callable[[], None]], object]
+type Start = Callable[[Callable[[], None]], object]
 """Runs something on a thread of its own."""
 
 EVERY = 0.1

@@ -5,6 +5,7 @@ while its own pods stay Ready. All times are on the boot clock.
 """
 
 from datetime import datetime
+from typing import override
 
 from msgspec.structs import replace
 
@@ -42,12 +43,15 @@ class CallerSamples(ServiceSamples):
             self.stop()
 
     @property
+    @override
     def _snapshot_interval(self) -> float:
         return DRAIN_SNAPSHOT_INTERVAL
 
-    def _is_doomed(self, endpoint: Endpoint) -> bool:  # noqa: ARG002
+    @override
+    def _is_doomed(self, endpoint: Endpoint) -> bool:
         return False
 
+    @override
     def follow(self, intent: Intent) -> None:
         """Set ``done`` when there is a result, or can be none."""
         self._stop_if_diverted()

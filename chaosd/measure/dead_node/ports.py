@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator
 from itertools import count
 from threading import Lock
+from typing import override
 
 from chaosd.measure.client.wire import Sockets
 
@@ -30,6 +31,7 @@ class FreshPorts(Sockets):
         self._turns: dict[tuple[str, int], Iterator[int]] = {}
         self._lock = Lock()
 
+    @override
     def connect(self, address: str, port: int, timeout: float) -> socket.socket:
         """Open a TCP connection. Raises OSError, with EADDRNOTAVAIL if no port is free."""
         for _ in range(_MAX_BINDS):

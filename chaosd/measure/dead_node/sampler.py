@@ -1,6 +1,7 @@
 """Sample a reboot or termination without a drain: the node's workloads, and their callers."""
 
 from collections.abc import Iterator
+from typing import override
 
 from msgspec.structs import replace
 
@@ -30,6 +31,7 @@ class DeadNodeSampler(ServiceSampler):
         self._hit: dict[str, DeadNodeSamples] = {}
         self._callers: list[CallerSamples] = []
 
+    @override
     def _begin_service(self, subject: Subject, start: Start) -> ServiceSamples:
         if subject.is_bystander:
             self._callers.append(CallerSamples(self._api, subject, start, self._sockets))
@@ -38,6 +40,7 @@ class DeadNodeSampler(ServiceSampler):
         self._hit[str(subject.workload)] = samples
         return samples
 
+    @override
     def follow(self, intent: Intent) -> bool:
         """Tell each workload since when all others have served again, and follow it."""
         back = self._find_back_at(intent)
@@ -67,6 +70,7 @@ class DeadNodeSampler(ServiceSampler):
         judged_at = intent.verdict_at if has_recovered else None
         return None if judged_at is None else to_boot(self._api.clock, judged_at)
 
+    @override
     def _add_checks(self, shown: Shown, intent: Intent) -> Shown:
         for name, samples in self._hit.items():
             if name in (*intent.workloads, *intent.took) and (observed := samples.observed()):
@@ -87,6 +91,7 @@ class DeadNodeSampler(ServiceSampler):
         hung = tuple(caller for caller in results if caller.failed)
         return HungCallers(len(results), hung, chosen - len(results)) if chosen else None
 
-    def hit_services(self, intent: Intent) -> Iterator[HitService]:  # noqa: ARG002
+    @override
+    def hit_services(self, intent: Intent) -> Iterator[HitService]:
         """Yield none: real requests fail too until Kubernetes notices, which blames nobody."""
         return iter(())

@@ -1,6 +1,7 @@
 """Take samples of a Service that loses pods with a node. All times are on the boot clock."""
 
 from collections import Counter
+from typing import override
 
 from msgspec.structs import replace
 
@@ -33,7 +34,7 @@ from chaosd.measure.timing import to_boot
 
 _CONFIRM_SECONDS = 10.0
 """By so long after a rebooted pod serves again, the ledger has the reboot."""
-_Identity = tuple[str, tuple[str, ...] | None]
+type _Identity = tuple[str, tuple[str, ...] | None]
 """After a reboot, a pod keeps its UID, but usually gets a new address."""
 
 
@@ -80,6 +81,7 @@ class DeadNodeSamples(ServiceSamples):
         here = {each.uid for each in self.endpoints if self._is_drained(each)}
         return [each for each in self.destination.endpoints if each.uid not in here]
 
+    @override
     def take_snapshot(self) -> EndpointSnapshot | None:
         """Also note when Kubernetes has noticed, and when the Service serves again."""
         if (snapshot := super().take_snapshot()) is None:
@@ -111,9 +113,11 @@ class DeadNodeSamples(ServiceSamples):
         """Whether all the pods that served before the kill were seen to die with the node."""
         return self._is_confirmed and self._noticed_at is not None and not self.dead.others
 
+    @override
     def _is_control(self, endpoint: Endpoint) -> bool:
         return not self._is_drained(endpoint)
 
+    @override
     def follow(self, intent: Intent) -> None:
         """Count all its pods on the node as killed, from the reservation on.
 
@@ -167,6 +171,7 @@ class DeadNodeSamples(ServiceSamples):
             return back is not None and now > back + SETTLE_SECONDS + STUCK_SECONDS
         return now > self._noticed_at + MAX_CHECK_SECONDS
 
+    @override
     def observed(self) -> Observed | None:
         """Return the samples that are judged; None before the kill."""
         observed = super().observed()
@@ -174,6 +179,7 @@ class DeadNodeSamples(ServiceSamples):
             return observed
         return without_excused(observed, self._noticed_at)
 
+    @override
     def check(self, observed: Observed) -> ServiceCheck:
         """Decide whether the workload served once Kubernetes had noticed the dead node."""
         check = super().check(observed)
@@ -219,6 +225,7 @@ class DeadNodeSamples(ServiceSamples):
         why = "its Service still listed the pods of the dead node when the test ended"
         return self._with_interruption(unjudged.with_why(why, CheckCause.UNNOTICED))
 
+    @override
     def moments(self, observed: Observed, check: ServiceCheck, began: float) -> Moments:
         """Leave out when its pods were hit: chaosd can't see the moment of a node's death."""
         moments = replace(super().moments(observed, check, began), hit=None)

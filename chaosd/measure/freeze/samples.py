@@ -1,6 +1,7 @@
 """Take samples of a Service while one of its pods is frozen. All times are on the boot clock."""
 
 import math
+from typing import override
 
 from msgspec.structs import replace
 
@@ -42,10 +43,12 @@ class FreezeSamples(ServiceSamples):
         self._hold: Hold | None = None  # None until the freeze is over
 
     @property
+    @override
     def _snapshot_interval(self) -> float:
         """Reads never slow down, because they time when the pod leaves its Service."""
         return SNAPSHOT_INTERVAL
 
+    @override
     def _read_endpoints(self, interval: float) -> bool:
         if not super()._read_endpoints(interval):
             return False
@@ -67,6 +70,7 @@ class FreezeSamples(ServiceSamples):
         pod = self._api.find(PODS, self.pod.namespace, self.pod.name, Pod)[1]
         return pod is None or pod.uid != self.pod.uid or pod.deleting
 
+    @override
     def _finish_if_over(self, intent: Intent, now: float) -> None:
         """Go on for as long as the pod is frozen, or was meant to be if it restarted instead."""
         freeze = intent.freeze
@@ -116,6 +120,7 @@ class FreezeSamples(ServiceSamples):
             check = replace(check, worker=replace(check.worker, hang=hang))
         return self._with_interruption(check), shown
 
+    @override
     def moments(self, observed: Observed, check: ServiceCheck, began: float) -> Moments:
         """Count only the failures during the freeze."""
         return service_moments(observed, check, began, self._hold)

@@ -5,7 +5,6 @@ Each applies to the backend that its key names. See "Ingress annotations" in tha
 
 import re
 from collections.abc import Mapping
-from typing import TypeVar
 
 import msgspec
 from msgspec import Struct
@@ -20,7 +19,6 @@ _MAX_LENGTH = 4096
 """Of one annotation. A rule of an ALB takes only five values and five target groups."""
 _NARROWING = ("http-header", "http-request-method", "query-string", "source-ip")
 _WILDCARD = re.compile(r"[*?]")
-_T = TypeVar("_T")
 
 
 class _Json(Struct, frozen=True, rename=lambda name: name.replace("_", "")):
@@ -110,7 +108,7 @@ def parse_action(annotations: Mapping[str, str], backend: str) -> Action:
     return Action()
 
 
-def _decode(text: str, shape: type[_T]) -> _T | None:
+def _decode[T](text: str, shape: type[T]) -> T | None:
     if len(text) > _MAX_LENGTH:
         return None
     try:

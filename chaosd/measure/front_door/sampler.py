@@ -3,6 +3,7 @@
 import math
 from contextlib import suppress
 from functools import partial
+from typing import override
 
 from msgspec.structs import replace
 
@@ -40,11 +41,13 @@ class FrontDoorSampler(ServiceSampler):
         self._waits_until = math.inf
         self._is_service_done = False
 
+    @override
     def begin(self, start: Start, due: float) -> None:
         self._waits_until = due + extra_baseline_seconds(self._plan)
         start(partial(self._door.run, start))
         super().begin(start, due)
 
+    @override
     def close(self) -> None:
         self._door.stop()
         super().close()
@@ -59,14 +62,17 @@ class FrontDoorSampler(ServiceSampler):
         return self._door.has_baseline or self._api.clock.boot() >= self._waits_until
 
     @property
+    @override
     def is_ready(self) -> bool:
         return super().is_ready and self._is_door_ready
 
     @property
+    @override
     def needs_baseline(self) -> bool:
         return super().needs_baseline or self.is_watching
 
     @property
+    @override
     def baseline_error(self) -> str | None:
         """A route that can't be checked spares no pod. A URL does: it is all that is measured."""
         is_decisive = self._door_plan.url is not None and self._is_door_ready
@@ -75,10 +81,12 @@ class FrontDoorSampler(ServiceSampler):
             return super().baseline_error
         return unchecked.why if unchecked.cause in _URLS_FAULT else NO_BASELINE
 
+    @override
     def take_samples(self, *, baseline: bool) -> None:
         if not self._is_service_done:
             super().take_samples(baseline=baseline)
 
+    @override
     def follow(self, intent: Intent) -> bool:
         if intent.result is Result.KILLED and self._door.sent is None:
             self._door.sent = to_boot(self._api.clock, intent.reserved_at)
@@ -89,6 +97,7 @@ class FrontDoorSampler(ServiceSampler):
             super().close()
         return self._is_service_done and not self.is_watching
 
+    @override
     def evaluate(self, intent: Intent) -> Shown:
         shown = super().evaluate(intent)
         sent, evicted = self._door.sent, self._door.evicted

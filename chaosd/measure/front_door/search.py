@@ -4,7 +4,6 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from functools import cache, partial
 from itertools import islice
-from typing import TypeVar
 
 from msgspec import Struct
 
@@ -36,7 +35,6 @@ from chaosd.measure.service.destination import Destination, describe_read_failur
 _MAX_ROUTES = 20
 """That lead to one workload. Anybody in its namespace can add more."""
 _MAX_RULES_TRIED = 5
-_T = TypeVar("_T")
 
 
 class Found(Struct, frozen=True):
@@ -168,7 +166,7 @@ class Search:
                 yield f"the balancer of Service {service.name}"
 
 
-def _first_allowed(builds: Sequence[Callable[[], _T]]) -> _T:
+def _first_allowed[T](builds: Sequence[Callable[[], T]]) -> T:
     """The result of the first that isn't refused. Without one, the first refusal is raised."""
     refusals = []
     for build in builds:

@@ -263,7 +263,7 @@ class Timeline(Struct, frozen=True):
 
 
 _AFTER = "after it was told to stop"
-_PassedCheck = tuple[str, str]
+type _PassedCheck = tuple[str, str]
 """The code of a weakness that isn't there, and what was seen instead."""
 
 
@@ -274,7 +274,7 @@ class Undecided(Struct, frozen=True):
     why: str
 
 
-Result = Weakness | _PassedCheck | Undecided
+type Result = Weakness | _PassedCheck | Undecided
 
 
 def evaluate_shutdown(

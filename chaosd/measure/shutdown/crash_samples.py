@@ -1,6 +1,7 @@
 """Keep a connection to a pod while a container behind its Service's port is crashed."""
 
 import math
+from typing import override
 
 from msgspec.structs import replace
 
@@ -64,6 +65,7 @@ class CrashSamples:
 class _StayingCaller(PooledCaller):
     """Stays until an error has ended its connection. A real client then goes to the Service."""
 
+    @override
     def _is_over(self, _now: float, /) -> bool:
         if self._connection or self._redials or not self._samples:
             return False
@@ -76,9 +78,11 @@ class _StayingChannel(_StayingCaller):
 
     _channel: Channel | None = None
 
+    @override
     def _is_over(self, now: float, /) -> bool:
         return self._channel is None and super()._is_over(now)
 
+    @override
     def _try_call(self, at: float, request: Request) -> Sample | None:
         peer, deadline, channel = self._peer, Deadline(TIMEOUT), self._channel
         self._has_lost_track = False
@@ -95,6 +99,7 @@ class _StayingChannel(_StayingCaller):
         except OSError as error:
             return self._give_up_connection(at, error, is_reused=channel is not None)
 
+    @override
     def _hang_up(self) -> None:
         if self._channel:
             self._channel.close()

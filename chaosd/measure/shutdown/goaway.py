@@ -2,6 +2,7 @@
 
 import math
 from contextlib import closing
+from typing import override
 
 from chaosd.evidence.codes import CUTS_REQUESTS
 from chaosd.http import Deadline, describe_os_error
@@ -28,6 +29,7 @@ class GoAwayWatch(Holder):
 
     _end: ChannelEnd | None = None
 
+    @override
     def _hold(self) -> str | None:
         peer = self._peer
         usual_age = math.inf  # of connections that it ended while it kept serving
@@ -73,6 +75,7 @@ class GoAwayWatch(Holder):
             return ChannelEnd(self._clock.boot())
         return None
 
+    @override
     def evaluate(self) -> Shown:
         shown = evaluate_channel(self._end, self._stop, self._why)
         return merge(shown, Shown(unknown={CUTS_REQUESTS: _NO_SLOW_CALL}))

@@ -11,6 +11,7 @@ port and still serves, so that it doesn't keep the application from exiting.
 import math
 from collections.abc import Callable
 from contextlib import suppress
+from typing import override
 
 from msgspec.structs import replace
 
@@ -170,6 +171,7 @@ class DirectCaller(PooledCaller):
     every = DIRECT_CALLERS * PooledCaller.every
 
     @property
+    @override
     def calls(self) -> Calls:
         """Failures on new connections are left out: the other checks count those."""
         kept = [sample for sample in self._samples if sample.is_reused or not sample.error]

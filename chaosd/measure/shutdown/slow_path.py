@@ -10,6 +10,7 @@ from collections.abc import Callable
 from contextlib import closing
 from functools import partial
 from http import HTTPStatus
+from typing import override
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -103,6 +104,7 @@ class SlowRequests(Holder):
         self._stopping: float | None = None
         self._linger = 0.0  # seconds to wait for the end of a quick request that is overdue
 
+    @override
     def _hold(self) -> str | None:
         try:
             seconds = self._try_once()
@@ -227,6 +229,7 @@ class SlowRequests(Holder):
             raise _GiveUp(f"{why}, so name a path that it accepts in {CHECK_PATH}")
         return self._connect()
 
+    @override
     def evaluate(self) -> Shown:
         requests = [
             replace(request, is_accepted=index in self._accepted)

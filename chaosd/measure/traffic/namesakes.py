@@ -7,7 +7,6 @@ several Services. Only the cluster's objects tell. The other sources name a Serv
 
 from collections.abc import Sequence
 from itertools import chain, islice
-from typing import TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -32,7 +31,6 @@ _MAX_OBJECTS = 2000
 """Of one kind in one namespace. With more, a namesake can't be ruled out."""
 _MAX_NAMES = 20
 """The same for Traefik's names of one Service."""
-_T = TypeVar("_T")
 
 
 class _Slice(Object, frozen=True):
@@ -93,7 +91,7 @@ class Namesakes:
         selectors = (selector_of_rules(own.namespace, own.name, rules),) if rules else ()
         return replace(counter, selectors=selectors)
 
-    def _list(self, resource: Resource, namespace: str, into: type[_T]) -> list[_T] | None:
+    def _list[T](self, resource: Resource, namespace: str, into: type[T]) -> list[T] | None:
         """Return a namespace's objects of one kind; None if they can't all be read."""
         try:
             pages = self._api.pages(resource, namespace, into, limit=100)

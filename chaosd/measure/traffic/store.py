@@ -26,7 +26,7 @@ _MAX_COUNT = 1e18
 _CLUSTER_LABELS = ("cluster", "cluster_name", "k8s_cluster", "k8s_cluster_name")
 """The labels that metrics stores commonly use to tell clusters apart."""
 
-Steps = Mapping[int, float]
+type Steps = Mapping[int, float]
 """By how much a counter grew in each step that had a scrape. Step 1 is the first to end after the
 kill."""
 

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable, Hashable
 from datetime import UTC, datetime, timedelta
 from threading import Lock
-from typing import Any, TextIO
+from typing import Any, TextIO, override
 
 import structlog
 from structlog.types import EventDict, FilteringBoundLogger, Processor
@@ -180,6 +180,7 @@ class _ThirdPartyRepeatFilter(logging.Filter):
         super().__init__()
         self._repeats = Repeats(now)
 
+    @override
     def filter(self, record: logging.LogRecord) -> bool:
         if record.name == LOGGER:
             return True

@@ -126,7 +126,7 @@ DECLARED = (
 _OPT_INS = {True: "true", None: "unknown", False: "false"}
 """The values of the label, in the order in which they are listed."""
 
-HasOptedIn = Callable[[str], bool | None]
+type HasOptedIn = Callable[[str], bool | None]
 """Whether a workload has opted in; None if that is unknown."""
 
 

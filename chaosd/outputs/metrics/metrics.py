@@ -13,7 +13,7 @@ import re
 from collections import Counter as Tally
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
-from typing import Any
+from typing import Any, override
 
 from prometheus_client import (
     CollectorRegistry,
@@ -764,6 +764,7 @@ class Metrics(CollectorRegistry):
     def _cluster(self) -> str:
         return self._status.cluster if self._status else ""
 
+    @override
     def collect(self) -> Iterator[Metric]:
         """Yield all metrics, with the name of the cluster on each sample."""
         evidence, others = self._scrape()

@@ -13,7 +13,7 @@ from chaosd.ledger.shown import Weakness
 from chaosd.outputs.metrics.declared import Declared, gauge_family
 from chaosd.text import clipped
 
-Labels = Mapping[str, str]
+type Labels = Mapping[str, str]
 WORKLOAD = "namespace,workload_type,workload"
 """The labels that name a workload, as kube-prometheus writes them."""
 MAX_TEXT_LENGTH = 250

@@ -5,6 +5,7 @@ else writes it. A template is compiled as usual if its bytecode is missing or ou
 """
 
 from pathlib import Path
+from typing import override
 
 import jinja2
 from jinja2.bccache import Bucket, FileSystemBytecodeCache
@@ -21,16 +22,19 @@ class TemplateBytecode(FileSystemBytecodeCache):
         super().__init__(str(folder), "%s.jinja")
         self._writable = writable
 
+    @override
     def get_cache_key(self, name: str, filename: str | None = None) -> str:
         """Name the file after its template."""
         del filename
         return name
 
+    @override
     def get_source_checksum(self, source: str) -> str:
         """Hash all that the bytecode depends on. Jinja itself checks Python's version."""
         settings = _SETTINGS.read_text(encoding="utf-8")
         return super().get_source_checksum(f"{jinja2.__version__}\n{settings}\n{source}")
 
+    @override
     def dump_bytecode(self, bucket: Bucket) -> None:
         """Store a compiled template, if that was asked for."""
         if self._writable:

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from operator import attrgetter
 from sys import intern
-from typing import TypeVar
+from typing import override
 
 from msgspec import structs
 
@@ -26,9 +26,6 @@ from chaosd.risks.compactor import Compactor, only_readiness, pod_metadata
 from chaosd.risks.objects import Budget, Service
 from chaosd.risks.scan import MAX_FINDINGS_PER_RULE, Reader
 from chaosd.risks.shelf import Shelf
-
-T = TypeVar("T")
-Item = TypeVar("Item", bound=Object)
 
 _WORKLOADS = (resources.DEPLOYMENTS, resources.STATEFUL_SETS, resources.DAEMON_SETS)
 ESSENTIALS = (resources.PODS, resources.BUDGETS, *_WORKLOADS)
@@ -53,7 +50,8 @@ class _Workload(Object, frozen=True):
 class _BudgetReader(Reader):
     """Leaves out what the rules about budgets don't use, to save time and memory."""
 
-    def pages(self, resource: Resource, into: type[T]) -> Iterator[list[T]]:
+    @override
+    def pages[T](self, resource: Resource, into: type[T]) -> Iterator[list[T]]:
         if resource not in (resources.NODES, resources.SERVICES):
             yield from super().pages(resource, into)
 
@@ -146,7 +144,7 @@ def _survey_by_namespace(reader: Reader, *, all_nodes: bool) -> Iterator[Survey]
     _read_nodes(reader, nodes)
     keys = reader.cluster.owner_keys
 
-    def shelve(resource: Resource, into: type[Item]) -> Shelf[Item]:
+    def shelve[Item: Object](resource: Resource, into: type[Item]) -> Shelf[Item]:
         items = reader.unique_items(resource, into)
         return Shelf(into, (Compactor(keys).metadata(item) for item in items))
 

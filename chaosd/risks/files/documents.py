@@ -46,7 +46,7 @@ _HINTS = {
 _Parser: Any = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
 """libyaml, unless PyYAML was built without it."""
 
-KeyLines = dict[int, dict[str, int]]
+type KeyLines = dict[int, dict[str, int]]
 """The line of each key, counted from 0, by the ``id`` of its map."""
 
 

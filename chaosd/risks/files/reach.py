@@ -14,7 +14,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.risks.files.documents import split
 from chaosd.risks.objects import Workload
 
-Label = tuple[str, str]
+type Label = tuple[str, str]
 
 PLACEHOLDER = re.compile(rb"\{\{|\{%|\$[{($]|: +\$\w|#@|<%")
 """Go templates, Jinja, envsubst, make, ytt and ERB."""

@@ -6,7 +6,7 @@ The source is resolve.go in go.yaml.in/yaml/v2.
 import re
 from typing import Any
 
-Scalar = str | int | float | bool | None
+type Scalar = str | int | float | bool | None
 
 WORDS: dict[str, Scalar] = {
     **dict.fromkeys("y Y yes Yes YES true True TRUE on On ON".split(), True),

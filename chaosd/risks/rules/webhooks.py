@@ -17,7 +17,7 @@ _SYSTEM_NAMESPACE = "kube-system"
 _NAME_LABEL = "kubernetes.io/metadata.name"
 _AUTOSCALERS = "horizontalpodautoscalers"
 
-Circles = Mapping[int, Sequence[ServiceReference]]
+type Circles = Mapping[int, Sequence[ServiceReference]]
 """By the ``id`` of a webhook: the others that it must admit, and without which it can't start."""
 
 

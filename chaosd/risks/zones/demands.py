@@ -22,7 +22,7 @@ _REPELS = Taint(_UNREACHABLE, effect="NoSchedule")
 MAX_TERMS = 100
 """Affinity terms and spread constraints of one pod. The cost grows with the square of them."""
 
-Needs = tuple[tuple[str, int], ...]
+type Needs = tuple[tuple[str, int], ...]
 """How much of each resource a pod takes."""
 
 

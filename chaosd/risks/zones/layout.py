@@ -6,7 +6,7 @@ from enum import Enum, auto
 from functools import cached_property
 from itertools import chain
 from sys import intern
-from typing import TypeVar, cast
+from typing import cast
 
 import msgspec
 from msgspec import Struct, structs
@@ -36,8 +36,6 @@ from chaosd.risks.zones.objects import (
     Pod,
     WorkloadSpec,
 )
-
-H = TypeVar("H", bound=Hashable)
 
 _LABELS_OF_ONE_POD = frozenset(
     {
@@ -311,7 +309,7 @@ class Layout:
                 self.doubts[Doubt.VOLUME].add(group.workload)
         return tuple(volumes)
 
-    def _share(self, part: H) -> H:
+    def _share[H: Hashable](self, part: H) -> H:
         return cast(H, self._shared.setdefault(part, part))
 
 

@@ -20,7 +20,7 @@ from chaosd.risks.zones.demands import Demands, Needs, Spread, Term
 from chaosd.risks.zones.layout import Group, Layout, Replica, unlisted_amount
 from chaosd.risks.zones.tallies import Presence, Skew
 
-Tally = Presence | Skew
+type Tally = Presence | Skew
 _MAX_RECOUNTED_GROUPS = 8
 """A tally of more groups is kept for the next workload, so that the cost stays linear."""
 

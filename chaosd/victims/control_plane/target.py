@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 from functools import cached_property
+from typing import override
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.config.model import COMPONENTS, CONTROL_PLANE, Configuration, TargetKind
@@ -58,6 +59,7 @@ class ControlPlaneTarget(Target):
         self._reads = reads
         self._etcd = etcd
 
+    @override
     def candidates(self, scope: Scope, only: WorkloadKey | None) -> Iterable[Candidate]:
         reading = _Reading(self._reads, self._etcd, scope)
         for component in dict.fromkeys(scope.policy.components) if only is None else (only.name,):
@@ -65,11 +67,13 @@ class ControlPlaneTarget(Target):
             if only in (None, key):
                 yield Candidate(str(key), key, reading.component_reasons(component))
 
-    def missing(self, configuration: Configuration, key: WorkloadKey) -> str:  # noqa: ARG002
+    @override
+    def missing(self, configuration: Configuration, key: WorkloadKey) -> str:
         if key.name in COMPONENTS:
             return ""
         return f"the control plane has no component {key.name}: write {' or '.join(COMPONENTS)}"
 
+    @override
     def victims(self, scope: Scope, candidate: Candidate) -> Sequence[Candidate]:
         """One candidate for each instance."""
         reading = _Reading(self._reads, self._etcd, scope)
@@ -79,6 +83,7 @@ class ControlPlaneTarget(Target):
             for instance in reading.plane.of(key.name)
         ] or [Candidate(str(key), key, reading.component_reasons(key.name))]
 
+    @override
     def examine(self, scope: Scope, candidate: Candidate) -> Examined:
         reading = _Reading(self._reads, self._etcd, scope)
         examined = reading.examine(candidate.workload, candidate.key)
@@ -89,6 +94,7 @@ class ControlPlaneTarget(Target):
         no_room = room_reasons(node, pods_on(self._reads, node.name))
         return Examined(no_room) if no_room else examined
 
+    @override
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
         """Check everything again, and that it is still the same process."""
         victim = step.victim
@@ -104,12 +110,15 @@ class ControlPlaneTarget(Target):
             return Examined((Reason(Code.CHANGED, detail),))
         return examined
 
+    @override
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
         return helper.strike(self._reads, intent, step, timeout)
 
+    @override
     def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
         return helper.fence(self._reads, intent, step, now)
 
+    @override
     def recovered(self, intent: Intent, now: datetime) -> Recovery:
         election = read_election(self._reads, WorkloadKey.parse(intent.workload).name)
         return judge_recovery(intent, read_control_plane(self._reads), election, now)

@@ -5,7 +5,6 @@ https://etcd.io/docs/v3.6/dev-guide/api_grpc_gateway/#authentication
 """
 
 from collections.abc import Callable
-from typing import TypeVar
 
 import msgspec
 from msgspec import Struct
@@ -16,7 +15,6 @@ from chaosd.http import UNREADABLE, Client, Deadline, Reply, read_password, url_
 from chaosd.victims.etcd.errors import NotSignedIn
 
 _MAX_TOKENS = 1_000
-_T = TypeVar("_T")
 
 
 class _Token(Struct):
@@ -30,9 +28,9 @@ class Tokens:
         self._client = client
         self._tokens: dict[tuple[str, EtcdAuth | None], str] = {}
 
-    def call(
-        self, cluster: EtcdCluster, endpoint: str, deadline: Deadline, send: Callable[[str], _T]
-    ) -> _T:
+    def call[T](
+        self, cluster: EtcdCluster, endpoint: str, deadline: Deadline, send: Callable[[str], T]
+    ) -> T:
         """Return ``send(token)``. The token is the ``Authorization`` header, and may be empty.
 
         If ``send`` raises NotSignedIn, the member did nothing, so this signs in and calls it once

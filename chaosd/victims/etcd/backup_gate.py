@@ -1,6 +1,7 @@
 """The gate that spares etcd members while their cluster's backups aren't good enough."""
 
 from datetime import datetime
+from typing import override
 
 from msgspec.structs import replace
 
@@ -96,6 +97,7 @@ class BackupGuard(MemberGuard):
         self._guard = guard
         self._gate = gate
 
+    @override
     def object_to(self, configuration: Configuration, impact: Impact, now: datetime) -> Guarded:
         # The drill first where possible, so that the quorum is the last thing read before a kill.
         is_gated = bool(impact.nodes or impact.machines) or _has_etcd_lock(impact.locks)
@@ -112,6 +114,7 @@ class BackupGuard(MemberGuard):
                 reasons += self._gate.find_reasons(cluster, now)
         return replace(guarded, reasons=reasons)
 
+    @override
     def healed(
         self, configuration: Configuration | None, intent: Intent, now: datetime
     ) -> Recovery | None:

@@ -60,7 +60,7 @@ class BackupState(Struct, frozen=True):
     check: SnapshotCheck | None = None
 
 
-BackupStates = Mapping[str, BackupState]
+type BackupStates = Mapping[str, BackupState]
 """By the name of the cluster."""
 
 

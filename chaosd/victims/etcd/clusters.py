@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from functools import partial
 from itertools import zip_longest
-from typing import Any
+from typing import Any, override
 
 from msgspec.structs import replace
 
@@ -184,6 +184,7 @@ class EtcdGuard(MemberGuard):
         self._reads = reads
         self._clusters = clusters
 
+    @override
     def object_to(self, configuration: Configuration, impact: Impact, now: datetime) -> Guarded:
         reasons = [
             Reason(Code.ETCD_UNREADABLE, f"{ETCD}/{name} is not declared any more")
@@ -205,6 +206,7 @@ class EtcdGuard(MemberGuard):
                 locks.append(cluster.key)
         return Guarded(tuple(dict.fromkeys(reasons)), tuple(locks))
 
+    @override
     def healed(
         self, configuration: Configuration | None, intent: Intent, now: datetime
     ) -> Recovery | None:

@@ -3,8 +3,6 @@
 https://etcd.io/docs/v3.6/dev-guide/api_grpc_gateway/
 """
 
-from typing import TypeVar
-
 import msgspec
 from msgspec import Struct
 
@@ -31,7 +29,6 @@ _GRPC_ONLY = (
     "If this lasts, the port may serve only gRPC, as 2379 does on k3s and RKE2. Declare the port of"
     " etcd's --listen-client-http-urls instead (docs/etcd.md)"
 )
-_T = TypeVar("_T")
 
 
 class HttpGateway:
@@ -99,15 +96,15 @@ class HttpGateway:
         target = str(int(to, 16))
         self._ask(cluster, endpoint, path, dict[str, object], Deadline(timeout), targetID=target)
 
-    def _ask(
+    def _ask[T](
         self,
         cluster: EtcdCluster,
         endpoint: str,
         path: str,
-        kind: type[_T],
+        kind: type[T],
         deadline: Deadline,
         **body: str,
-    ) -> _T:
+    ) -> T:
         reply = self._post(cluster, endpoint, path, msgspec.json.encode(body), deadline)
         return _decode(reply, kind, url_origin(endpoint))
 
@@ -143,7 +140,7 @@ class _Alarms(Struct):
     alarms: tuple[Alarm, ...] = ()
 
 
-def _decode(reply: Reply, kind: type[_T], where: str) -> _T:
+def _decode[T](reply: Reply, kind: type[T], where: str) -> T:
     try:
         return msgspec.json.decode(reply.body, type=kind, strict=False)  # numbers come as strings
     except UNREADABLE as error:

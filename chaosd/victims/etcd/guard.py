@@ -2,6 +2,7 @@
 
 from abc import abstractmethod
 from datetime import datetime
+from typing import override
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -29,9 +30,11 @@ class MemberGuard(Guard, VictimCheck):
     def object_to(self, configuration: Configuration, impact: Impact, now: datetime) -> Guarded:
         """Return the reasons against this impact, and the locks that it needs."""
 
+    @override
     def new_check(self) -> VictimCheck:
         return self
 
+    @override
     def apply(self, scope: Scope, examined: Examined, ledger: Ledger) -> Examined:
         del ledger
         guarded = self.object_to(scope.configuration, examined.impact, scope.now)
@@ -44,6 +47,7 @@ class MemberGuard(Guard, VictimCheck):
             reasons = (Reason(Code.ETCD_QUORUM, detail),)
         return replace(examined, reasons=reasons, impact=replace(examined.impact, locks=locks))
 
+    @override
     def before_step(
         self,
         configuration: Configuration,
@@ -60,6 +64,7 @@ class MemberGuard(Guard, VictimCheck):
             if lock not in intent.locks
         )
 
+    @override
     def under_way(self, configuration: Configuration, intent: Intent, now: datetime) -> Reasons:
         """A freeze or a cut ends if a second member is down. Other actions ask before each step."""
         etcd = self.healed(configuration, intent, now) if intent.fault else None

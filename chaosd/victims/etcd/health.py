@@ -6,6 +6,7 @@ The guard, recovery, metrics and status all use this one result.
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import datetime
+from typing import override
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -124,6 +125,7 @@ class Member(Struct, frozen=True, rename="camel", kw_only=True):
         """A name that is unique in its cluster."""
         return self.name or self.id
 
+    @override
     def __str__(self) -> str:
         return f"{self.name or '(unnamed)'} ({self.id})"
 

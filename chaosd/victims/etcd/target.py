@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
+from typing import override
 
 from msgspec.structs import replace
 
@@ -66,6 +67,7 @@ class EtcdTarget(Target):
         self._reads = reads
         self._clusters = clusters
 
+    @override
     def candidates(self, scope: Scope, only: WorkloadKey | None) -> Iterable[Candidate]:
         clusters = scope.policy.clusters
         if only is None:
@@ -74,6 +76,7 @@ class EtcdTarget(Target):
         unnamed = Reason(Code.NOT_OPTED_IN, f"policy {scope.policy.name} does not name it")
         return [Candidate(str(only), only, () if only.name in clusters else (unnamed,))]
 
+    @override
     def missing(self, configuration: Configuration, key: WorkloadKey) -> str:
         if configuration.etcd_cluster(key.name) is not None:
             return ""
@@ -81,6 +84,7 @@ class EtcdTarget(Target):
         declared = f"declared are: {names}" if names else "none is"
         return f"no etcd cluster {key.name} is declared; {declared}"
 
+    @override
     def victims(self, scope: Scope, candidate: Candidate) -> Sequence[Candidate]:
         """One candidate for each member. A reason against the cluster applies to all of them."""
         key = candidate.workload
@@ -96,6 +100,7 @@ class EtcdTarget(Target):
             for member in health.members
         ] or [Candidate(cluster.key, key, health.against)]
 
+    @override
     def examine(self, scope: Scope, candidate: Candidate) -> Examined:
         """Check the cluster, and whatever runs the member. The guard judges the quorum."""
         cluster = _require_cluster(scope, candidate.workload)
@@ -196,6 +201,7 @@ class EtcdTarget(Target):
             claims=claims,
         )
 
+    @override
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
         """Check that the member still has the wanted role, and that its cluster is healthy."""
         victim = step.victim
@@ -242,6 +248,7 @@ class EtcdTarget(Target):
         process = f"{PROGRAM}:{peer_port_on(cluster, member, node)}"
         return not pods and node.uid == victim.uid and process == victim.container
 
+    @override
     def impact(self, intent: Intent, step: Step) -> Impact:
         impact = super().impact(intent, step)
         cluster = self._declared(intent)
@@ -249,17 +256,20 @@ class EtcdTarget(Target):
             return replace(impact, machines=(step.victim.node,))
         return impact
 
+    @override
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
         if step.action is StepAction.MOVE_LEADER:
             return self._move_leader(intent, step, timeout)
         return send_step(self._reads, intent, step, timeout)
 
+    @override
     def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
         if step.action is StepAction.MOVE_LEADER:
             return self._check_leader(intent, step, now)
         return fence_step(self._reads, intent, step, now)
 
-    def recovered(self, intent: Intent, now: datetime) -> Recovery:  # noqa: ARG002
+    @override
+    def recovered(self, intent: Intent, now: datetime) -> Recovery:
         """Check that the victim is gone.
 
         The guard, which holds the cluster's lock, judges whether all members are healthy and have

@@ -29,7 +29,7 @@ _MAX_DETAILS_PER_CODE = 3
 _DRILL_LABEL = ("app.kubernetes.io/name", "chaosd-restore-drill")
 
 
-Owned = tuple[Pod, WorkloadKey | None]
+type Owned = tuple[Pod, WorkloadKey | None]
 """A pod and its workload; None when the workload can't be named."""
 
 

@@ -26,7 +26,7 @@ from chaosd.victims.node.recovery import pool_lock
 from chaosd.victims.target import Examined, Impact, Scope, node_victim
 from chaosd.victims.workloads import pods_on, read_workload_object
 
-_PodsByWorkload = Mapping[WorkloadKey, Sequence[Pod]]
+type _PodsByWorkload = Mapping[WorkloadKey, Sequence[Pod]]
 
 
 def examine_partial_drain(reads: ClusterClient, scope: Scope, own: str, name: str) -> Examined:

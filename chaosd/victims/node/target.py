@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterable
 from datetime import datetime, timedelta
+from typing import override
 
 from msgspec.structs import replace
 
@@ -58,6 +59,7 @@ class NodeTarget(Target):
         self._cloud = cloud
         self._namespace = namespace
 
+    @override
     def candidates(self, scope: Scope, only: WorkloadKey | None) -> Iterable[Candidate]:
         """Judge each node by its own object first and, if that passes, against all nodes."""
         rules = NodeFilter(scope.configuration, scope.policy, scope.now)
@@ -70,19 +72,23 @@ class NodeTarget(Target):
                     str(key), key, tuple(dict.fromkeys(reasons)), chaosd_annotations(node)
                 )
 
-    def missing(self, configuration: Configuration, key: WorkloadKey) -> str:  # noqa: ARG002
+    @override
+    def missing(self, configuration: Configuration, key: WorkloadKey) -> str:
         return "" if self._reads.node(key.name) else f"there is no node {key.name}"
 
+    @override
     def examine(self, scope: Scope, candidate: Candidate) -> Examined:
         if scope.policy.node.partial:
             return examine_partial_drain(self._reads, scope, self._own, candidate.workload.name)
         return self._draw_node(scope, candidate.workload.name).examine()
 
+    @override
     def next(self, scope: Scope, intent: Intent) -> Next:
         """The next evictions or, after the last one, the reboot or termination."""
         drawn = self._draw_node(scope, intent.victim.name)
         return Drain(self._reads, drawn, intent, scope.now, scope.witness_waits).next()
 
+    @override
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
         """Check the node again, and the pod to evict or, before the machine goes down, all pods.
 
@@ -124,6 +130,7 @@ class NodeTarget(Target):
         reasons = reasons or recheck_budgets(self._reads, scope, intent, step)
         return Examined(reasons or drawn.read_last_pod_reasons(step.victim.uid, key), step.victim)
 
+    @override
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
         match step.action:
             case StepAction.TAINT:
@@ -143,6 +150,7 @@ class NodeTarget(Target):
             case _:
                 return send_step(self._reads, intent, step, timeout)
 
+    @override
     def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
         match step.action:
             case StepAction.TAINT:
@@ -162,6 +170,7 @@ class NodeTarget(Target):
             return Struck(StepState.DONE, "the taint is set")
         return Struck(StepState.FAILED, "there is no taint, and no late one can be set")
 
+    @override
     def undo(self, intent: Intent, now: datetime, *, early: bool) -> Undone:
         """Remove this intent's taint, and no other, from that same node.
 
@@ -189,6 +198,7 @@ class NodeTarget(Target):
             state = "takes pods again"
         return Undone(done=True, detail=f"node {undo.node} {state}")
 
+    @override
     def recovered(self, intent: Intent, now: datetime) -> Recovery:
         """Check the node and each workload. What counts is what was done, not what was planned."""
         return read_node_recovery(self._reads, intent, now)

@@ -6,7 +6,7 @@ or the hold is over: see :mod:`chaosd.victims.pod.cut_end`.
 
 from collections.abc import Iterator
 from datetime import datetime
-from typing import Any
+from typing import Any, override
 
 from msgspec.structs import replace
 
@@ -32,6 +32,7 @@ from chaosd.victims.workloads import WorkloadPods
 class CutDependency(LastingAction):
     """Keeps one dependency from answering one pod, for the policy's ``hold``."""
 
+    @override
     def plan(self, chosen: Chosen) -> Examined:
         """One entry that can't be cut spares the pod, or its owner would never hear of it."""
         pod = chosen.pod
@@ -51,6 +52,7 @@ class CutDependency(LastingAction):
             aims.append(CutAim(name, peers, next(valid_addresses(pod.ips))))
         return replace(examined, aims=tuple(aims))
 
+    @override
     def recheck(self, intent: Intent, current: WorkloadPods | None) -> Reasons:
         """The owner must still list the dependency."""
         if current is None or intent.cut is None:
@@ -61,15 +63,19 @@ class CutDependency(LastingAction):
             return (Reason(Code.NO_DEPENDENCY, f"the annotation {CUT} no longer lists {name}"),)
         return ()
 
+    @override
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
         return helper.strike(self._reads, intent, step, timeout, cut_manifest)
 
+    @override
     def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
         return fence_fault(self._reads, intent, step, now, "the pod was cut off")
 
+    @override
     def end(self, intent: Intent, fault: Freeze, now: datetime, *, early: bool) -> Undone:
         return end_cut(self._reads, intent, fault, now, early=early)
 
+    @override
     def last_resort(self, intent: Intent, drawn: DrawnWorkload) -> Next:
         del intent, drawn
         return Next(why="the kernel ends a cut")

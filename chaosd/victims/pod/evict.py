@@ -4,6 +4,7 @@ Drains and etcd kills send the same requests, so those are in :mod:`chaosd.victi
 """
 
 from datetime import datetime
+from typing import override
 
 from msgspec.structs import replace
 
@@ -19,6 +20,7 @@ from chaosd.victims.target import Examined, Struck
 class Evict(PodAction):
     """Evicts pods, or deletes them under ``pdb: bypass``."""
 
+    @override
     def plan(self, chosen: Chosen) -> Examined:
         drawn = chosen.drawn
         policy = drawn.rules.policy
@@ -36,8 +38,10 @@ class Evict(PodAction):
             return replace(plan_kill(chosen, first, pods), group=group)
         return plan_kill(chosen, first)
 
+    @override
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
         return send_step(self._reads, intent, step, timeout)
 
+    @override
     def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
         return fence_step(self._reads, intent, step, now)

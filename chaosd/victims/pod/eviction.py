@@ -6,7 +6,6 @@ and their steps that need a helper pod are passed on to :mod:`chaosd.victims.hel
 
 from collections.abc import Callable
 from datetime import datetime
-from typing import TypeVar
 
 from chaosd.actions import facts_of_step
 from chaosd.api_client.cluster import ClusterClient
@@ -47,8 +46,6 @@ from chaosd.victims.workloads import (
     read_workload_key,
     read_workload_object,
 )
-
-T = TypeVar("T", bound=Object)
 
 # The API server gives these cases no code of their own: only its messages tell them apart.
 _WEBHOOK_MESSAGES = ("admission webhook ", "failed calling webhook ")
@@ -256,7 +253,7 @@ def result_after_conflict(error: Answered, fenced: Struck) -> Struck:
     return Struck(StepState.FAILED, f"{error.message}; {fenced.detail}", again=True)
 
 
-def fence_victim(
+def fence_victim[T: Object](
     fence: Callable[[Victim, str], T], read: Callable[[], T | None], intent: Intent, step: Step
 ) -> T | None:
     """Mark the step's victim, so that a late request finds it changed, and return it.

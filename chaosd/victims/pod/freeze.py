@@ -5,6 +5,7 @@ are seen to have been stopped. Ending the freeze is its undo: see :mod:`chaosd.v
 """
 
 from datetime import datetime
+from typing import override
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.config.model import BudgetMode
@@ -28,19 +29,24 @@ _CAUSED_BY_FREEZE = (*CAUSED_BY_KILL, Code.NOT_READY, Code.LEADER_UNKNOWN, Code.
 class FreezeContainer(LastingAction):
     """Stops all processes of one container for the policy's ``hold``."""
 
+    @override
     def plan(self, chosen: Chosen) -> Examined:
         return plan_kill(chosen, StepAction.FREEZE)
 
+    @override
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
         return helper.strike(self._reads, intent, step, timeout, holding_manifest)
 
+    @override
     def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
         effect = f"container {step.victim.container} was frozen"
         return fence_fault(self._reads, intent, step, now, effect)
 
+    @override
     def end(self, intent: Intent, fault: Freeze, now: datetime, *, early: bool) -> Undone:
         return thaw(self._reads, intent, fault, now, early=early)
 
+    @override
     def last_resort(self, intent: Intent, drawn: DrawnWorkload) -> Next:
         return _evict_instead(self._reads, intent, drawn)
 

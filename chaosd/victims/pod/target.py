@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Sequence
 from datetime import datetime
+from typing import override
 
 from msgspec.structs import astuple, replace
 
@@ -73,6 +74,7 @@ class PodTarget(Target):
         self._reads = reads
         self._own = own
 
+    @override
     def candidates(self, scope: Scope, only: WorkloadKey | None) -> Iterable[Candidate]:
         if only is None:
             return Survey(self._reads, Filter(scope, self._own), self._surveys).candidates()
@@ -84,7 +86,8 @@ class PodTarget(Target):
         candidate = candidate_of(drawn.rules, drawn.workload, drawn.namespace, reasons)
         return [replace(candidate, seen=drawn)]
 
-    def missing(self, configuration: Configuration, key: WorkloadKey) -> str:  # noqa: ARG002
+    @override
+    def missing(self, configuration: Configuration, key: WorkloadKey) -> str:
         if read_workload(self._reads, key):
             return ""
         if key.kind in PARTS and (owner := self._reads.part_owner(key)):
@@ -92,6 +95,7 @@ class PodTarget(Target):
             return f"{key} belongs to {owner.kind} {owner.name}: write {owner_key}"
         return f"there is no {key.kind} {key.name} in namespace {key.namespace} that has pods"
 
+    @override
     def victims(self, scope: Scope, candidate: Candidate) -> Sequence[Candidate]:
         """One candidate for each pod, without the reasons that would cost a request per pod.
 
@@ -117,6 +121,7 @@ class PodTarget(Target):
             candidates.append(Candidate(str(pod), key, unique, seen=drawn))
         return candidates
 
+    @override
     def examine(self, scope: Scope, candidate: Candidate) -> Examined:
         """Check one pod, with its budgets and its node. ``candidate.seen`` is not read again.
 
@@ -175,6 +180,7 @@ class PodTarget(Target):
             return Examined(reasons)
         return replace(planned, annotations=read_keys(drawn.workload))
 
+    @override
     def next(self, scope: Scope, intent: Intent) -> Next:
         """The next of several pods, or the last resort for a pod that stays frozen."""
         if not intent.owes_thaw and len(intent.steps) >= intent.pods_planned:
@@ -186,20 +192,24 @@ class PodTarget(Target):
             return lasting_action(self._reads, intent.action).last_resort(intent, drawn)
         return next_pod(self._reads, scope, intent, drawn)
 
+    @override
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
         return Examined(
             recheck_step(self._reads, self._has_route, scope, intent, step), step.victim
         )
 
+    @override
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
         # By the step's action, not the intent's: a freeze can end with an eviction.
         action = pod_action(self._reads, action_of_step(step.action))
         return action.strike(intent, step, timeout) if action else refuse_unknown(step)
 
+    @override
     def fence(self, intent: Intent, step: Step, now: datetime) -> Struck:
         action = pod_action(self._reads, action_of_step(step.action))
         return action.fence(intent, step, now) if action else fence_unknown(intent, step, now)
 
+    @override
     def undo(self, intent: Intent, now: datetime, *, early: bool) -> Undone:
         if intent.fault is None:
             return Undone(done=True)
@@ -218,6 +228,7 @@ class PodTarget(Target):
         pod = self._reads.pod(namespace, broken.name)
         return pod is not None and broken.is_still(pod)
 
+    @override
     def recovered(self, intent: Intent, now: datetime) -> Recovery:
         return read_recovery(self._reads, intent, intent.workload, now)
 

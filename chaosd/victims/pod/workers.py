@@ -20,7 +20,7 @@ from chaosd.victims.consent import NO_SERVICE, job_loss_reason, may_lose_jobs
 from chaosd.victims.target import Scope
 from chaosd.victims.witness.claims import Hit
 
-HasRoute = Callable[[str, Collection[str]], bool]
+type HasRoute = Callable[[str, Collection[str]], bool]
 """Says whether an Ingress or an HTTPRoute is known to lead to one of a namespace's Services."""
 
 

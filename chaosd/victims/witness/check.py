@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
+from typing import override
 
 from msgspec.structs import replace
 
@@ -49,6 +50,7 @@ class WitnessCheck(VictimCheck):
         self._spared_asked: set[str] = set()
         self._answers: dict[str, Answer] = {}  # the newest, by workload
 
+    @override
     def apply(self, scope: Scope, examined: Examined, ledger: Ledger) -> Examined:
         """Add the objections of the victim's witnesses, or else their baselines."""
         del scope
@@ -79,11 +81,13 @@ class WitnessCheck(VictimCheck):
                 )
         return replace(examined, reasons=reasons, witnesses=baselines)
 
+    @override
     def store_findings(self, recorder: Recorder) -> None:
         """Store the counts of lost writes that have changed."""
         if self._answers:
             store_losses(recorder, recorder.store.newest().ledger, self._answers)
 
+    @override
     def with_findings(self, ledger: Ledger) -> Ledger:
         """Add the counts of lost writes."""
         return note_counts(ledger, self._answers)

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from datetime import datetime
+from typing import override
 
 from msgspec.structs import replace
 
@@ -37,9 +38,11 @@ class WitnessGuard(Guard):
         self._source = source
         self._clock = clock
 
+    @override
     def new_check(self) -> VictimCheck:
         return WitnessCheck(self._source, self._clock)
 
+    @override
     def before_step(
         self,
         configuration: Configuration,
@@ -51,6 +54,7 @@ class WitnessGuard(Guard):
         del configuration, impact, now
         return _step_reasons(self._source, intent, step)
 
+    @override
     def under_way(self, configuration: Configuration, intent: Intent, now: datetime) -> Reasons:
         del configuration, now
         return _harm_reasons(self._source, intent)

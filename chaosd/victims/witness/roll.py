@@ -24,7 +24,7 @@ class Unreadable(Struct, frozen=True):
     """Whether a command outside chaosd's pod asked, and got no connection."""
 
 
-Roll = Mapping[str, Unreadable | None]
+type Roll = Mapping[str, Unreadable | None]
 """By workload; None if its witness answered."""
 
 

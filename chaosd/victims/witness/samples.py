@@ -46,7 +46,7 @@ class NoAnswer(Struct, frozen=True):
     """Whether the fault may only be that of a command outside chaosd's pod."""
 
 
-Sample = Answer | NoAnswer
+type Sample = Answer | NoAnswer
 
 
 class WitnessSource(Protocol):

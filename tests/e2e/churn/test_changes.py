@@ -21,7 +21,7 @@ from tests.support.waiting import until
 
 pytestmark = pytest.mark.full
 
-Change = Callable[[str, str], tuple[str, ...]]
+type Change = Callable[[str, str], tuple[str, ...]]
 
 HEALTHY = Workload("healthy", python(refuse=12), pre_stop=8, check_path="/", cpu="50m")
 """It starts slowly, so that the loss of its other pod is an outage."""

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from tests.e2e.disturbance import Mismatch, Stall, clip, count_seconds, describe_stalls
 
-Calls = list[tuple[float, str]]
+type Calls = list[tuple[float, str]]
 """When each request was sent, and whether it was `ok`, `failed` or `hung`."""
 _MIN_TIMEOUT = 1.0
 """A stall fails a request only by a timeout, and these workloads have none of fewer seconds."""

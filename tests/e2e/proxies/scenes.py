@@ -10,7 +10,7 @@ from tests.e2e.proxies.outcomes import assert_accused, find_failures
 from tests.e2e.proxies.sidecars import Sidecar
 from tests.e2e.proxies.stage import EARLY_FREEZE, Deployed
 
-Script = Callable[[Deployed], Iterator[Mismatch]]
+type Script = Callable[[Deployed], Iterator[Mismatch]]
 _ALL_POLICIES = ("evict", "crash", "freeze")
 _STAYS = "frozenPodStaysInService"
 _STOPS_FIRST = "stopsBeforeProxy"

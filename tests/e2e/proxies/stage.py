@@ -27,7 +27,7 @@ _SCRIPTS = Path(__file__).with_name("scripts")
 _CHECK_SECONDS = 75
 """chaosd writes what a kill showed up to a minute after its verdict."""
 
-Say = Callable[[str], None]
+type Say = Callable[[str], None]
 
 
 class Stage:

@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import ClassVar, TypeVar
+from typing import ClassVar
 
 from tests.e2e.cluster import PATIENCE
 from tests.e2e.manifests import Json
@@ -24,11 +24,10 @@ from tests.e2e.stores.place import Place
 from tests.e2e.stores.witnesses import own_witness, ready_made_witness
 from tests.support.waiting import until
 
-T = TypeVar("T")
 _RBAC = "rbac.authorization.k8s.io"
 
 
-def eventually(ask: Callable[[], T | None], what: str) -> T:
+def eventually[T](ask: Callable[[], T | None], what: str) -> T:
     """Wait for a store that is starting or failing over. Each question costs a ``kubectl exec``."""
 
     def ask_slowly() -> T | None:

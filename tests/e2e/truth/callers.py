@@ -35,7 +35,7 @@ _LEAD = 3
 """Requests count from this many seconds before the kill. Earlier ones have ended by then."""
 CONTROL_FAILED = "requests for the control failed at the same time"
 
-Request = tuple[float, str | None]
+type Request = tuple[float, str | None]
 """When it began, and its error."""
 
 

@@ -20,7 +20,7 @@ IGNORES = "ignoresSigterm"
 IN_FLIGHT = frozenset({CUTS, NO_GOAWAY, IGNORES})
 """The weaknesses that cost a request in flight."""
 
-Command = tuple[str, ...]
+type Command = tuple[str, ...]
 
 _CALLERS = 12
 """With two pods, all of them miss the victim once in 4,096 kills."""

@@ -18,7 +18,7 @@ from tests.support.waiting import until
 
 RUNS = range(1, int(os.environ.get("E2E_RUNS", "1")) + 1)
 
-Kill = Callable[[Release, Table], list[Outcome]]
+type Kill = Callable[[Release, Table], list[Outcome]]
 
 
 def record(outcomes: list[Outcome]) -> list[Outcome]:

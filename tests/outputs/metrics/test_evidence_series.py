@@ -14,7 +14,7 @@ from chaosd.outputs.metrics.rows import MAX_ROWS, Table
 from tests.history.kills import over
 from tests.ledger.ledgers import NOW, WEB
 
-Gauges = dict[str, dict[tuple[str, ...], float]]
+type Gauges = dict[str, dict[tuple[str, ...], float]]
 
 
 def kill(workload: str, failed: int | None, at: datetime = NOW, seconds: int = 20) -> Kill:

@@ -24,7 +24,7 @@ from tests.outputs.scene import START, Scene, configuration, policy
 
 AT = "chaosd_kill_timestamp_seconds"
 OUTCOME = "chaosd_kill_outcome_timestamp_seconds"
-Row = tuple[dict[str, str], float]
+type Row = tuple[dict[str, str], float]
 
 
 def rows_of(name: str, families: Iterable[Metric]) -> list[Row]:

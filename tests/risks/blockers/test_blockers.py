@@ -18,7 +18,7 @@ from chaosd.risks.cluster import HOSTNAME, MANAGER_LABELS, Cluster, NodeSummary
 from chaosd.risks.objects import Budget
 from tests.support.tables import named_rows
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 NOW = datetime(2026, 12, 1, 10, tzinfo=UTC)
 CLOSED = {"disruptionsAllowed": 0, "expectedPods": 2, "desiredHealthy": 2, "currentHealthy": 2}

@@ -11,7 +11,7 @@ from tests.support.scenes.drains import drains
 from tests.support.scenes.process import Process
 from tests.support.scenes.scene import Scene, configured
 
-Fill = Callable[[Cluster], object]
+type Fill = Callable[[Cluster], object]
 
 
 def drains_partly(**fields: Any) -> Policy:

@@ -21,7 +21,7 @@ from tests.support.scenes.scene import Scene, configured, only, policy
 DB = "shop/StatefulSet/db"
 SETS = "statefulsets.apps"
 SLOW_START = Timings(schedule=(0, 0), start=(10, 10), stop=(1, 1), reboot=(10, 10), proxy=(0, 0))
-Fill = Callable[[Cluster], object]
+type Fill = Callable[[Cluster], object]
 
 
 def kills(action: Action = Action.EVICT, **fields: Any) -> Policy:

@@ -11,7 +11,7 @@ import yaml
 
 from tools.monitoring.files import ALERTS, DASHBOARD, RESILIENCE, ROOT
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 DASHBOARDS = (DASHBOARD, RESILIENCE)
 PAGE = ROOT / "docs" / "monitoring.md"

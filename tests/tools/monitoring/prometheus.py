@@ -13,7 +13,7 @@ from tests.support.missing import find_program
 from tests.support.ports import steady_ports
 from tests.support.waiting import until
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 
 def program(name: str) -> str:

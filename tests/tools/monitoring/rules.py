@@ -9,7 +9,7 @@ import yaml
 
 from tools.monitoring.files import ALERTS
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 
 TARGET = 'cluster="eu", namespace="chaosd", job="chaosd/chaosd"'
 """What Prometheus adds to every series of a process."""

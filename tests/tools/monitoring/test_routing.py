@@ -22,7 +22,7 @@ from tests.victims.etcd.stub import Request, Stub
 
 pytestmark = pytest.mark.slow
 
-Json = dict[str, Any]
+type Json = dict[str, Any]
 GAUGE = b"\nchaosd_failed_kill_timestamp_seconds{"
 _CLOCK = "scalar(max(last_over_time(simulated_time[1h])))"
 

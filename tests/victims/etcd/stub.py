@@ -27,8 +27,8 @@ class Request:
 BRIEF = 1.5
 """Seconds that run out in a test: enough for a busy machine to connect and ask, and no more, since
 the test takes them all."""
-Pieces = bytes | Iterable[bytes]
-Answers = Pieces | Callable[[Request], Pieces]
+type Pieces = bytes | Iterable[bytes]
+type Answers = Pieces | Callable[[Request], Pieces]
 
 
 class Stub:

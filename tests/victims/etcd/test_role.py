@@ -14,7 +14,7 @@ from tests.support.scenes.etcd_scene import MAIN, POLICIES, Between, data, etcd,
 from tests.support.scenes.process import Ended, Hook
 from tests.support.scenes.scene import LEDGER, Scene, configured
 
-Meanwhile = Callable[[Scene], None]
+type Meanwhile = Callable[[Scene], None]
 
 
 def victim(scene: Scene) -> str:

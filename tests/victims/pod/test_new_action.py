@@ -98,7 +98,7 @@ ROWS: dict[str, tuple[Any, dict[Any, Any]]] = {
     "KINDS": (KINDS[TargetKind.POD].actions, {TICKLE: frozenset(), STALL: frozenset({"hold"})}),
     "CAPABILITIES": (helper.CAPABILITIES, {StepAction("tickle"): ("KILL",)}),
 }
-Declare = Callable[..., None]
+type Declare = Callable[..., None]
 
 
 @pytest.fixture

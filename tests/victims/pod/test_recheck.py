@@ -17,7 +17,7 @@ from tests.support.scenes.scene import LEDGER, Scene, configured, only, policy
 from tests.support.scenes.troubles import roll_out, scale_up
 
 LABEL = "chaosd.io/enabled"
-Change = Callable[[Scene], None]
+type Change = Callable[[Scene], None]
 
 
 def label(scene: Scene, resource: str, namespace: str, name: str, value: str | None) -> None:

@@ -12,7 +12,7 @@ The second line is the ``outcome``, the cost ``in_full``, and any ``details``.
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import ClassVar, Generic, TypeVar
+from typing import ClassVar
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
 from chaosd.evidence.checks.base import Check
@@ -40,15 +40,12 @@ _STEPS: dict[CheckCause | None, str] = {
     CheckCause.LATE_KUBELET: "check the load on the pod's node, and repeat the test",
 }
 
-_Main_co = TypeVar("_Main_co", bound=Check, covariant=True)
-_Additional_co = TypeVar("_Additional_co", bound=AdditionalCheck, covariant=True)
-
 
 @dataclass(frozen=True)
-class CheckWording(ABC, Generic[_Main_co]):
+class CheckWording[Main: Check](ABC):
     """Puts what a main check saw into words. Nothing here changes a result."""
 
-    check: _Main_co
+    check: Main
 
     measures: ClassVar[str] = "serving"
     """What the check judges, to precede "not measured"."""
@@ -139,10 +136,10 @@ class CheckWording(ABC, Generic[_Main_co]):
 
 
 @dataclass(frozen=True)
-class AdditionalWording(ABC, Generic[_Additional_co]):
+class AdditionalWording[Additional: AdditionalCheck](ABC):
     """Puts what an additional check saw into words. Nothing here changes a result."""
 
-    check: _Additional_co
+    check: Additional
 
     covers_main: ClassVar[bool] = True
     """Whether its cost says enough if the main check saw nothing wrong."""

@@ -5,6 +5,7 @@ sockets, so the words never say that a call failed.
 """
 
 from collections.abc import Iterator
+from typing import override
 
 from chaosd.evidence.caller_figures import describe_caller, describe_stay
 from chaosd.evidence.checks.additional import Effect
@@ -26,6 +27,7 @@ class CallersWording(AdditionalWording[CallersCheck]):
 
     sees_failures = False  # a retry may have succeeded elsewhere
 
+    @override
     def cost(self, *, in_full: bool = False) -> str | None:
         if in_full:
             return "; ".join(self._describe_each()) or _NOBODY
@@ -59,6 +61,7 @@ class CallersWording(AdditionalWording[CallersCheck]):
         elif record.why:
             yield record.why
 
+    @override
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         main, record = self.check.main, self.check.record
         yield from caller_rows(context, main.workload, record)
@@ -69,5 +72,6 @@ class CallersWording(AdditionalWording[CallersCheck]):
             yield Unmeasured("real callers", _BEHIND_PROXY if record.is_behind_proxy else _NOBODY)
 
     @property
+    @override
     def has_whole_cost(self) -> bool:
         return self.check.result.effect is Effect.FAILS

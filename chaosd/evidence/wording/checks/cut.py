@@ -5,6 +5,7 @@ Failures during a cut are expected, so the words keep those apart from the resul
 """
 
 from collections.abc import Iterator
+from typing import override
 
 from chaosd.evidence.checks.cut import CutCheck
 from chaosd.evidence.figures import in_seconds
@@ -28,11 +29,13 @@ class CutWording(CheckWording[CutCheck]):
     def _dependency(self) -> str:
         return self.check.cut.dependency
 
+    @override
     def outcome(self, *, is_proof: bool) -> str:
         if self.check.result.served is Served.NO:
             return f"stayed broken after the cut from {self._dependency}"
         return "recovered"
 
+    @override
     def cost(self, *, in_full: bool = False) -> str:
         check = self.check
         blocked = f"chaosd blocked the pod's traffic to {self._dependency}"
@@ -64,6 +67,7 @@ class CutWording(CheckWording[CutCheck]):
         excuse = ", but only its recovery decides the result" if has_failed else ""
         return as_sentence(describe_requests(pod) + excuse)
 
+    @override
     def details(self) -> Iterator[str]:
         pod, packets = self.check.shown.cut_pod, self.check.cut.packets
         if packets:
@@ -74,27 +78,33 @@ class CutWording(CheckWording[CutCheck]):
             if pod.requests:
                 yield describe_requests(pod)
 
+    @override
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         return cut_entries(context, self.check.cut, self.check.result)
 
+    @override
     def first_aid(self, victim: str) -> str:
         namespace, _, name = victim.rpartition("/")
         restart = f"kubectl -n {namespace} delete pod {name}"
         return f"The pod may still be broken. To replace it, run: {restart}"
 
+    @override
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
         pod = self.check.shown.cut_pod
         return describe_requests(pod) if pod and (pod.hung or pod.failed_fast) else None
 
     @property
+    @override
     def no_result(self) -> str:
         return f"chaosd can't tell whether the pod recovers from losing {self._dependency}"
 
     @property
+    @override
     def missing_outcome(self) -> str:
         return f"was not measured in the cut from {self._dependency}: {self.why_unmeasured}"
 
     @property
+    @override
     def step_to_measure(self) -> str | None:
         if self.check.result.cause is not CheckCause.NO_PACKETS:
             return super().step_to_measure

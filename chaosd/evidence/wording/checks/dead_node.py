@@ -6,6 +6,7 @@ a pass that hid the first would mislead.
 """
 
 from collections.abc import Iterator
+from typing import override
 
 from msgspec.structs import replace
 
@@ -37,12 +38,14 @@ class DeadNodeWording(ServingWording):
     def _dead(self) -> DeadPods:
         return self.check.result.dead or DeadPods()
 
+    @override
     def outcome(self, *, is_proof: bool) -> str:
         could_fail = is_proof or self.check.could_have_failed
         if could_fail and self._dead.failed and self.check.result.served is Served.YES:
             return "served again in time"
         return super().outcome(is_proof=is_proof)
 
+    @override
     def cost(self, *, in_full: bool = False) -> str:
         judged, dead = super().cost(in_full=in_full), self._dead
         if isinstance(self.check, DeadNodeCheck) and self.check.has_failed_to_the_end:
@@ -61,21 +64,25 @@ class DeadNodeWording(ServingWording):
         until = "" if dead.noticed is None else ", until Kubernetes noticed the dead node"
         return f"{dead.failed:,} of {tries} failed{lasting}{until}"
 
+    @override
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
         # A witness keeps its connection, and may never have used a dead pod.
         return self.cost() if self._dead.failed else super().cost_beside_witness(witnessed)
 
     @property
+    @override
     def has_figures(self) -> bool:
         return bool(self._dead.failed)
 
     @property
+    @override
     def why_unmeasured(self) -> str:
         why = super().why_unmeasured
         is_told = self.check.result.cause is CheckCause.BEYOND_SHARE or not self._dead.failed
         return why if is_told else f"{why} ({self._describe_excused()})"
 
     @property
+    @override
     def step_to_measure(self) -> str | None:
         result = self.check.result
         if result.method is Method.ENDPOINTS:
@@ -85,6 +92,7 @@ class DeadNodeWording(ServingWording):
                 return f"{REPEAT}. For test requests, {step_past_proxy(result).text()}"
         return _STEPS.get(result.cause) or super().step_to_measure
 
+    @override
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         dead, name = self._dead, self.check.workload
         if dead.failing:

@@ -5,6 +5,7 @@ For example: "it had no leader for 17 s (the limit is 35 s), until web-1 took ov
 
 import math
 from collections.abc import Iterator
+from typing import override
 
 from msgspec.structs import replace
 
@@ -46,6 +47,7 @@ class FailoverWording(CheckWording[FailoverCheck]):
     def _failover(self) -> Failover:
         return self.check.shown.failover or Failover()
 
+    @override
     def outcome(self, *, is_proof: bool) -> str:
         if self._failover.is_label_stale and self._failover.seconds is not None:
             return "had no failover to time"
@@ -53,6 +55,7 @@ class FailoverWording(CheckWording[FailoverCheck]):
             return "did not have a leader again in time"
         return "had a leader again in time"
 
+    @override
     def cost(self, *, in_full: bool = False) -> str:
         failover = self._failover
         limit = f"(the limit is {failover_limit(failover):g} s)"
@@ -67,6 +70,7 @@ class FailoverWording(CheckWording[FailoverCheck]):
             return f"{cost}, until the same pod led again"
         return f"{cost}, until {failover.successor} took over" if failover.successor else cost
 
+    @override
     def details(self) -> Iterator[str]:
         failover = self._failover
         if not self.check.is_measured:
@@ -78,6 +82,7 @@ class FailoverWording(CheckWording[FailoverCheck]):
         if failover.kept >= 1:
             yield f"the old leader led for {in_seconds(failover.kept)} after the kill"
 
+    @override
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         result = self.check.result
         if not self.check.is_measured:
@@ -107,9 +112,11 @@ class FailoverWording(CheckWording[FailoverCheck]):
         return replace(row, when=f"about {whole_seconds(at)}", marks=point(at))
 
     @property
+    @override
     def has_figures(self) -> bool:
         return self.check.is_stored(self.check.shown)
 
+    @override
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
         failover = self._failover
         if not failover.is_label_stale and seconds_leaderless(failover) > witnessed.outage + SLACK:
@@ -117,14 +124,17 @@ class FailoverWording(CheckWording[FailoverCheck]):
         return "no other pod took over" if self.check.has_same_leader else None
 
     @property
+    @override
     def gap_beside_witness(self) -> str:
         return "chaosd couldn't time the failover"
 
     @property
+    @override
     def why_unmeasured(self) -> str:
         return self.check.result.why or "chaosd has no record of it"
 
     @property
+    @override
     def step_to_measure(self) -> str | None:
         return self.check.step_after_short_freeze
 

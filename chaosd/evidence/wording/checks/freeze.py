@@ -4,6 +4,7 @@ For example: "73 of 224 test requests failed, over 24 s, which is within the lim
 """
 
 from collections.abc import Iterator
+from typing import override
 
 from chaosd.evidence.checks.freeze import FreezeCheck
 from chaosd.evidence.checks.thaw import step_to_outlast
@@ -26,12 +27,14 @@ class FreezeWording(ServingWording):
 
     tells_recovery = False  # it includes the hold
 
+    @override
     def _describe_endpoints(self, *, in_full: bool) -> str:
         pod = self.check.shown.freeze
         if pod is None or in_full or self.check.kind.costs_an_outage:
             return super()._describe_endpoints(in_full=in_full)
         return f"{NOT_TESTED}; {describe_frozen_pod(pod)}"
 
+    @override
     def _describe_failed(self, *, in_full: bool) -> str:
         pod, result = self.check.shown.freeze, self.check.result
         if pod is None or not pod.callers_failed or self.check.kind.costs_an_outage:
@@ -49,6 +52,7 @@ class FreezeWording(ServingWording):
             return f"{cost}, which is within the limit of {limit}"
         return cost + self._name_exceeded_limit(pod.callers_failed, pod.tolerance)
 
+    @override
     def details(self) -> Iterator[str]:
         check, pod = self.check, self.check.shown.freeze
         if pod is None:
@@ -60,19 +64,23 @@ class FreezeWording(ServingWording):
         if check.result.grpc and pod.left_service is not None and not check.shown.callers:
             yield "open gRPC channels stay on a frozen pod unless callers use keepalive"
 
+    @override
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         return self._rows(context, FreezeRows)
 
     @property
+    @override
     def has_figures(self) -> bool:
         return self.check.shown.freeze is not None or super().has_figures
 
     @property
+    @override
     def step_to_measure(self) -> str | None:
         if isinstance(self.check, FreezeCheck) and (limit := self.check.unreached_limit):
             return step_to_outlast(limit)
         return super().step_to_measure
 
+    @override
     def cost_after_others(self, *, is_covered: bool) -> str | None:
         """Always give the tries' figures: what real callers did doesn't say whether any failed."""
         return super().cost_after_others(is_covered=is_covered and not self.check.result.tries)

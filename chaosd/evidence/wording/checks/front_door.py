@@ -4,6 +4,7 @@ For example: "41 of 300 test requests through Ingress web failed, over 9.0 s".
 """
 
 from collections.abc import Iterator
+from typing import override
 
 from chaosd.evidence.checks.additional import Effect
 from chaosd.evidence.checks.front_door import FrontDoorCheck
@@ -21,6 +22,7 @@ READ_LOG = "read the load balancer's log for that time, before you repeat the te
 class FrontDoorWording(AdditionalWording[FrontDoorCheck]):
     """The words for requests through a load balancer."""
 
+    @override
     def cost(self, *, in_full: bool = False) -> str | None:
         door = self.check.door
         if in_full:
@@ -47,6 +49,7 @@ class FrontDoorWording(AdditionalWording[FrontDoorCheck]):
             return f"{slow} (stopping up to {door.pods / 2:g} s too early could be missed)"
         return slow if door.served is Served.NO else f"{slow}, which is inconclusive: {door.why}"
 
+    @override
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         door = self.check.door
         if door.tried is None:
@@ -64,13 +67,16 @@ class FrontDoorWording(AdditionalWording[FrontDoorCheck]):
         )
 
     @property
+    @override
     def has_figures(self) -> bool:
         return self.check.is_door_measured
 
+    @override
     def describe_errors(self) -> str | None:
         return self._describe_failed(is_timed=False) if self.check.door.failed else None
 
     @property
+    @override
     def step_to_measure(self) -> str | None:
         door = self.check.door
         if self.check.result.effect is Effect.DOUBTS and (door.cause or door.served is Served.NO):

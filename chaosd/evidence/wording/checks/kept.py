@@ -4,6 +4,7 @@ For example: "on a connection that chaosd kept open, 12 test requests failed (50
 """
 
 from collections.abc import Iterator
+from typing import override
 
 from chaosd.evidence.checks.additional import Effect
 from chaosd.evidence.checks.kept import KeptConnectionCheck
@@ -21,6 +22,7 @@ class KeptConnectionWording(AdditionalWording[KeptConnectionCheck]):
 
     covers_main = False
 
+    @override
     def cost(self, *, in_full: bool = False) -> str | None:
         if errors := self.describe_errors():
             return errors + self._explain()
@@ -29,6 +31,7 @@ class KeptConnectionWording(AdditionalWording[KeptConnectionCheck]):
             return "requests on open connections can fail while the pod stops"
         return None if self.check.main.result.excused else describe_excused(self.check.kept.excused)
 
+    @override
     def describe_errors(self) -> str | None:
         kept, seconds = self.check.kept, self.check.result.seconds
         if not kept.failed:
@@ -48,6 +51,7 @@ class KeptConnectionWording(AdditionalWording[KeptConnectionCheck]):
         of_what = "" if self.check.result.seconds else " of failures"
         return f", which is within the limit of {self.check.limit:g} s{of_what}"
 
+    @override
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         if (failures := self.check.kept.failures) is None:
             return
@@ -62,5 +66,6 @@ class KeptConnectionWording(AdditionalWording[KeptConnectionCheck]):
         )
 
     @property
+    @override
     def has_figures(self) -> bool:
         return self.check.result.effect is not Effect.PASSES

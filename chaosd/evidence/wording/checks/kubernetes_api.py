@@ -5,6 +5,7 @@ also says that writes weren't tested.
 """
 
 from collections.abc import Iterator
+from typing import override
 
 from chaosd.evidence.api_figures import describe_stall, describe_worst_stall
 from chaosd.evidence.checks.kubernetes_api import KubernetesApiCheck
@@ -25,10 +26,12 @@ class KubernetesApiWording(CheckWording[KubernetesApiCheck]):
 
     measures = "the Kubernetes API was"
 
+    @override
     def outcome(self, *, is_proof: bool) -> str:
         kept = "kept" if self.check.result.served is Served.YES else "did not keep"
         return f"{kept} the Kubernetes API readable"
 
+    @override
     def cost(self, *, in_full: bool = False) -> str:
         stall = describe_worst_stall(self.check.reads, is_of_etcd=self.check.is_of_etcd)
         if in_full:  # the details have every server, and the caveat
@@ -51,6 +54,7 @@ class KubernetesApiWording(CheckWording[KubernetesApiCheck]):
                 return f", but {stall}, which doesn't count because it shares the member's node"
         return ""
 
+    @override
     def details(self) -> Iterator[str]:
         for server in self.check.reads.servers:
             if server.reads:
@@ -58,6 +62,7 @@ class KubernetesApiWording(CheckWording[KubernetesApiCheck]):
         if self.check.is_measured:
             yield _READS_ONLY
 
+    @override
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         for server in self.check.reads.servers:
             if server.stall >= NOTICEABLE_STALL:
@@ -75,6 +80,7 @@ class KubernetesApiWording(CheckWording[KubernetesApiCheck]):
             why = self.why_unmeasured if self.check.reads.is_final else context.no_result
             yield Unmeasured("The Kubernetes API", why)
 
+    @override
     def describe_recovery(self, seconds: str) -> str:
         if self.check.kind is FailureKind.MOVE_LEADER:
             return f"all members were healthy after {seconds}"
@@ -83,6 +89,7 @@ class KubernetesApiWording(CheckWording[KubernetesApiCheck]):
         return f"the crashed server was Ready again in {seconds}"
 
     @property
+    @override
     def step_to_measure(self) -> str | None:
         reads = self.check.reads
         if any(server.error for server in reads.judged):

@@ -5,6 +5,7 @@ words never speak of real users.
 """
 
 from collections.abc import Iterator
+from typing import override
 
 from chaosd.actions import facts_of
 from chaosd.evidence.checks.service import BEYOND_ENDPOINTS, ServingCheck, step_past_proxy
@@ -38,6 +39,7 @@ _FIX_SELECTOR = "make the Service select only pods that answer at its port"
 class ServingWording(CheckWording[ServingCheck]):
     """The words for requests, connections, or else the endpoints."""
 
+    @override
     def outcome(self, *, is_proof: bool) -> str:
         check, result = self.check, self.check.result
         if result.served is Served.NO:
@@ -52,6 +54,7 @@ class ServingWording(CheckWording[ServingCheck]):
             return "answered health checks"
         return "accepted connections" if check.basis is Basis.CONNECTIONS else "kept its endpoints"
 
+    @override
     def cost(self, *, in_full: bool = False) -> str:
         result = self.check.result
         if not in_full and (reason := self._why_tries_say_nothing):
@@ -136,6 +139,7 @@ class ServingWording(CheckWording[ServingCheck]):
         has_passed = result.served in (Served.YES, Served.NO_SERVICE)
         return not has_passed or bool(result.went_wrong or result.excused or self._hidden_costs)
 
+    @override
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
         return self._rows(context, ServiceRows)
 
@@ -143,9 +147,11 @@ class ServingWording(CheckWording[ServingCheck]):
         return rows(context, self.check.workload, self.check.result).entries()
 
     @property
+    @override
     def has_figures(self) -> bool:
         return self.check.shown.outage is not None
 
+    @override
     def cost_after_others(self, *, is_covered: bool) -> str | None:
         result = self.check.result
         if not self.check.is_measured or (result.worker and not self._has_worker_cost):
@@ -156,6 +162,7 @@ class ServingWording(CheckWording[ServingCheck]):
         where = "On new connections to its Service" if has_requests else "At the workload's Service"
         return f"{where}, {self.cost()}" if has_cost else None
 
+    @override
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
         result = self.check.result
         # The witness of a workload without data may have called other pods.
@@ -163,10 +170,12 @@ class ServingWording(CheckWording[ServingCheck]):
         return self.cost() if self._hidden_costs or (result.failed and saw_more) else None
 
     @property
+    @override
     def no_result(self) -> str:
         return "chaosd can't tell whether it kept serving"
 
     @property
+    @override
     def missing_outcome(self) -> str:
         result = self.check.result
         if result.served is Served.NO_SERVICE:
@@ -174,6 +183,7 @@ class ServingWording(CheckWording[ServingCheck]):
         return f"failed over: {result.why}" if result.is_failover else super().missing_outcome
 
     @property
+    @override
     def step_to_measure(self) -> str | None:
         result = self.check.result
         if result.cause in (CheckCause.NETWORK_POLICY, CheckCause.UNREACHABLE):
