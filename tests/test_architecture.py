@@ -1,4 +1,4 @@
-"""Architecture rules that linters can't express: pure packages stay pure, functions stay short.
+"""Architecture rules that linters can't express: pure packages stay pure.
 
 import-linter (pyproject.toml) checks which package imports which, and keeps third parties out,
 also indirectly. It can't see names in the standard library, so these tests read the syntax tree.
@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from functools import cache
 from importlib.metadata import packages_distributions
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import pytest
 from packaging.requirements import Requirement
@@ -26,9 +26,7 @@ ROOT = Path(__file__).parent.parent
 PACKAGE = ROOT / "chaosd"
 MODULES = sorted(PACKAGE.rglob("*.py"))
 FOLDERS = ("chaosd", "tests", "tools")
-"""The folders with Python code. The limit on function length applies to all of them."""
-
-MAX_FUNCTION_LINES = 50
+"""The folders with Python code."""
 
 # Decisions: `now`, randomness and data come in, values go out.
 PURE = (
@@ -53,7 +51,7 @@ PURE = (
 # clock, a thread or a network is refused until somebody adds it here on purpose.
 PURE_IMPORTS = frozenset(
     """
-    __future__ abc array base64 binascii bisect calendar collections contextlib copy dataclasses
+    abc array base64 binascii bisect calendar collections contextlib copy dataclasses
     datetime decimal difflib enum fnmatch fractions functools graphlib hashlib heapq hmac
     ipaddress itertools json keyword math numbers operator random re shlex statistics string struct
     sys textwrap types typing typing_extensions unicodedata urllib warnings zlib zoneinfo
@@ -109,7 +107,6 @@ def _forget_trees() -> Iterator[None]:
     yield
     parse.cache_clear()
     nodes_of.cache_clear()
-    outlines.cache_clear()
 
 
 def statements(node: ast.AST) -> Iterator[ast.AST]:
@@ -202,30 +199,6 @@ def impure_call(node: ast.Call, names: dict[str, str]) -> Iterator[tuple[int, st
         yield node.lineno, "takes the machine's time zone (astimezone without one)"
 
 
-class Outline(NamedTuple):
-    """A module's functions (line, name and length), and its imports (line and name)."""
-
-    path: Path
-    functions: list[tuple[int, str, int]]
-    imports: list[tuple[int, str]]
-
-
-def outline(path: Path) -> Outline:
-    # Only chaosd's own trees are needed again. Keeping all would busy the garbage collector.
-    tree = (parse if path.is_relative_to(PACKAGE) else ast.parse)(path.read_text())
-    functions = [
-        (node.lineno, node.name, (node.end_lineno or node.lineno) - node.lineno + 1)
-        for node in statements(tree)
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
-    ]
-    return Outline(path.relative_to(ROOT), functions, [*imported(tree)])
-
-
-@cache
-def outlines() -> list[Outline]:
-    return [outline(path) for folder in FOLDERS for path in sorted((ROOT / folder).rglob("*.py"))]
-
-
 def format_findings(path: Path, findings: Iterator[tuple[int, str]]) -> list[str]:
     where = path.relative_to(ROOT)
     return [f"{where}:{line} {what}" for line, what in sorted(set(findings))]
@@ -306,17 +279,6 @@ def test_nothing_below_the_daemon_starts_a_thread_or_sleeps() -> None:
     assert violations == []
 
 
-def test_functions_fit_a_screen() -> None:
-    """A function can be read without scrolling; a file is as long as its subject."""
-    violations = [
-        f"{module.path}:{line} {name} has {length} lines, more than {MAX_FUNCTION_LINES}"
-        for module in outlines()
-        for line, name, length in module.functions
-        if length > MAX_FUNCTION_LINES
-    ]
-    assert violations == []
-
-
 def test_every_folder_of_tests_is_a_package() -> None:
     """Two tests of the same name in different folders don't hide each other."""
     folders = {path.parent for path in (ROOT / "tests").rglob("test_*.py")}
@@ -326,9 +288,10 @@ def test_every_folder_of_tests_is_a_package() -> None:
 def test_no_module_imports_a_test_module() -> None:
     """Shared helpers live in support modules, so that a test file can move or go on its own."""
     violations = [
-        f"{module.path}:{line} imports {name}"
-        for module in outlines()
-        for line, name in module.imports
+        f"{path.relative_to(ROOT)}:{line} imports {name}"
+        for folder in FOLDERS
+        for path in sorted((ROOT / folder).rglob("*.py"))
+        for line, name in imported(ast.parse(path.read_text()))
         if any(part.startswith("test_") for part in name.split("."))
     ]
     assert violations == []

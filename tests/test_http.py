@@ -3,7 +3,6 @@
 import itertools
 import socket
 import ssl
-import sys
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -296,9 +295,8 @@ def test_the_host_name_is_verified_and_can_be_overridden(
         assert get(client, stub.url, tls=files(own, "localhost")) == b"in"
         with pytest.raises(NotSent, match=r"not valid for 'example.com'"):
             get(client, stub.url, tls=files(own, "example.com"))
-        if sys.version_info >= (3, 13):  # some earlier ones leave the socket open, and warn of it
-            with pytest.raises(NotSent):
-                get(client, stub.url, tls=files(own, ".bad name"))
+        with pytest.raises(NotSent):
+            get(client, stub.url, tls=files(own, ".bad name"))
 
 
 def test_an_expired_server_is_refused(authority: Authority, client: Client) -> None:

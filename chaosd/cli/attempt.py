@@ -21,6 +21,7 @@ from chaosd.cli.session import Session, command
 from chaosd.history.records import Kill
 from chaosd.kill.attempt import BEGUN, SKIPPED
 from chaosd.ledger.ledger import Result
+lazy from chaosd.cli.verdict import run_for_verdict
 
 _VERDICT = "Wait for the kill's result. Exits 0 if it survived, 3 if it failed, else 4."
 _STRICT = "With --verdict: --no-strict also exits 0 if it only recovered. Default: --strict."
@@ -75,8 +76,6 @@ def attempt(
     session.connect_to_change()
     request = new_request(session, policy, workload)
     if verdict:
-        from chaosd.cli.verdict import run_for_verdict  # noqa: PLC0415 - only this needs XML
-
         run_for_verdict(
             session,
             request,

@@ -6,6 +6,7 @@ from heapq import nlargest
 from typing import Any, NamedTuple
 
 from chaosd.text import MAX_LINES
+lazy from chaosd.outputs.pages.page import text
 
 type Fields = Mapping[str, Any]
 
@@ -30,8 +31,6 @@ def choose_fitting(template: str, now: datetime, zone: str, variants: Iterable[F
 
     ``variants`` say less and less. Each has to say what it leaves out, and how to get that.
     """
-    from chaosd.outputs.pages.page import text  # noqa: PLC0415 - JSON needs no template
-
     fields: Fields = {}
     for fields in variants:
         if text(template, now, zone, fields).count("\n") <= MAX_LINES:

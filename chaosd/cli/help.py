@@ -6,6 +6,7 @@ from typer.core import TyperCommand, TyperGroup, TyperOption
 
 from chaosd.cli.habits import refuse_kubectl_options, retype
 from chaosd.cli.output import OtherCommandMeant, UsageError
+lazy from chaosd.cli.extra_arguments import describe_extra_arguments
 
 INSPECT = "Inspect"
 """The help panel of the commands that only read."""
@@ -23,8 +24,6 @@ class Command(TyperCommand):
         ctx.allow_extra_args = True
         if extra := super().parse_args(ctx, args):
             # Too slow to import for --help.
-            from chaosd.cli.extra_arguments import describe_extra_arguments  # noqa: PLC0415
-
             raise UsageError(describe_extra_arguments(ctx, extra))
         return []
 

@@ -8,6 +8,7 @@ from chaosd.cli.output import OtherCommandMeant, UsageError
 from chaosd.cli.session import Session
 from chaosd.k8s.meta import API_GROUPS
 from chaosd.k8s.names import CLUSTER_SCOPED, parse_name, parse_workload
+lazy from chaosd.daemon.names import Names, workloads_called
 
 
 def resolve_workload(session: Session, text: str, *parameters: str) -> str:
@@ -29,8 +30,6 @@ def resolve_workload(session: Session, text: str, *parameters: str) -> str:
     try:
         if _is_plain(text):
             return str(parse_workload(text))
-        from chaosd.daemon.names import Names  # noqa: PLC0415 - slow to import, and rarely needed
-
         names = Names(session.snapshot, session.valid_configuration, session.newest())
         return str(names.workload(text))
     except ValueError as error:
@@ -41,8 +40,6 @@ def resolve_workload(session: Session, text: str, *parameters: str) -> str:
 
 def _find_only_namesake(session: Session, text: str) -> str | None:
     """The one workload, on record or opted in, that a name without a namespace can mean."""
-    from chaosd.daemon.names import workloads_called  # noqa: PLC0415 - slow to import
-
     with suppress(ValueError, CallFailed):
         parsed = parse_name(text)
         namespace, kind, name = parsed.as_kind() or parsed

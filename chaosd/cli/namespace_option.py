@@ -1,7 +1,6 @@
 """``-n`` names chaosd's namespace. Where chaosd isn't, people mean it as in kubectl."""
 
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from chaosd.api_client.installation import NotInstalled, read_installed
 from chaosd.calls import Forbidden
@@ -10,9 +9,7 @@ from chaosd.cli.session import Session
 from chaosd.k8s.names import CLUSTER_SCOPED, parse_name
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import LedgerUnusable
-
-if TYPE_CHECKING:
-    from chaosd.daemon.names import Names
+lazy from chaosd.daemon.names import Names
 
 
 def narrow_target(session: Session, text: str) -> tuple[Session, str]:
@@ -45,8 +42,6 @@ def find_meant_target(session: Session, text: str) -> tuple[Session, str] | None
 
 def read_names(session: Session) -> Names:
     """A resolver that also works without a ledger. Raises CallFailed."""
-    from chaosd.daemon.names import Names  # noqa: PLC0415 - slow to import, and rarely needed
-
     ledger = Ledger()
     with suppress(LedgerUnusable):
         ledger = session.store.read().ledger

@@ -7,16 +7,15 @@ import shutil
 import sys
 from collections.abc import Mapping, Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, TextIO
+from typing import Any, TextIO
 
 import msgspec
 import typer
 
 from chaosd.calls import Answered, Forbidden, NotSent, ServerFault, SignInFailed, Unanswered
 from chaosd.text import escape_controls, one_line, several, wrap
-
-if TYPE_CHECKING:
-    from chaosd.loading.document import Problem
+lazy from chaosd.loading.document import Problem
+lazy from chaosd.outputs.pages.page import text
 
 EXIT_FAILURE = 1
 EXIT_USAGE = 2
@@ -148,7 +147,5 @@ def print_text(text: str) -> None:
 
 def print_page(template: str, now: datetime, zone: str, fields: Mapping[str, Any]) -> None:
     """Render a text template of chaosd/outputs/pages/templates with ``fields``, and print it."""
-    from chaosd.outputs.pages.page import text  # noqa: PLC0415 - `--help` and `halt` use no template
-
     if rendered := text(template, now, zone, fields).strip("\n"):
         write(rendered)

@@ -11,6 +11,7 @@ import sys
 import threading
 from contextlib import suppress
 from typing import NoReturn
+lazy import resource
 
 MIB = 1024 * 1024
 SMALL_COMMAND_BYTES = 48 * MIB
@@ -103,8 +104,6 @@ class MemoryShare:
         threading.Thread.start = check_and_start  # type: ignore[method-assign,assignment]
 
     def _check(self, *_: object) -> None:
-        import resource  # noqa: PLC0415 - Windows lacks it
-
         own = 1024 * _sum_fields("/proc/self/status", b"RssAnon:")
         mapped = 1024 * _sum_fields("/proc/self/status", b"VmData:")
         spare = read_spare_memory(self._limit, self._cgroup)

@@ -28,6 +28,8 @@ from chaosd.risks.files.files import read_file
 from chaosd.risks.files.folders import InvalidFile, Source, read_sources
 from chaosd.risks.rules import RULES
 from chaosd.risks.scan import Reader, count_findings, format_remedy, scan_cluster
+lazy from chaosd.cli.zones import forecast_zones
+lazy from chaosd.risks.night_scan import add_proof, server_addresses
 
 _MAX_DETAILED_FINDINGS = 3
 """How many findings of each rule are shown with their fix, unless --rule or --verbose is given."""
@@ -120,8 +122,6 @@ def risks(  # noqa: PLR0913, PLR0917 - one for each option
     """
     namespace = None if all_namespaces else namespace
     if zone is not None:
-        from chaosd.cli.zones import forecast_zones  # noqa: PLC0415 - slow
-
         _reject_with_zone(file, baseline, output)
         forecast_zones(session, zone, rule, namespace, owner_label, strict=strict, verbose=verbose)
         return
@@ -163,8 +163,6 @@ def _reject_with_zone(file: list[str] | None, baseline: Path | None, output: str
 def _scan_cluster(
     session: Session, selection: _Selection, namespace: str | None, owner_label: str | None
 ) -> _Scan:
-    from chaosd.risks.night_scan import server_addresses  # noqa: PLC0415 - slow, and not for files
-
     reader, source = scans.make_reader(session, namespace, owner_label)
     servers = {} if namespace else server_addresses(source, session.valid_configuration)
     counts, findings = selection.apply(scan_cluster(reader, servers))
@@ -176,8 +174,6 @@ def _scan_cluster(
 
 def _add_evidence(findings: list[Finding], session: Session, reader: Reader) -> list[Finding]:
     """Add what past kills showed to the findings, if chaosd runs in this cluster."""
-    from chaosd.risks.night_scan import add_proof  # noqa: PLC0415
-
     ledger = Ledger()
     try:
         with suppress(LedgerUnusable):

@@ -11,6 +11,8 @@ from chaosd.cli.interpreter import import_structlog_alone
 from chaosd.cli.options import BareFile, Context, Kubeconfig, Namespace
 from chaosd.cli.output import UsageError
 from chaosd.cli.session import Session
+lazy from chaosd.cli.sandbox_run import run_sandbox
+lazy from chaosd.daemon.run import run_daemon, split_address
 
 Listen = Annotated[str, typer.Option(metavar="HOST:PORT", help="Serves metrics and health.")]
 PagePort = Annotated[
@@ -48,8 +50,6 @@ def run(
         _ = session.configuration  # raises if it is invalid
     import_structlog_alone()
     # Imported late, because it loads the entire daemon.
-    from chaosd.daemon.run import run_daemon, split_address  # noqa: PLC0415
-
     try:
         split_address(listen)
     except ValueError as error:
@@ -104,6 +104,4 @@ def sandbox(
         raise typer.BadParameter(advice, param_hint="--scenario try")
     if file:
         _ = Session(file).configuration
-    from chaosd.cli.sandbox_run import run_sandbox  # noqa: PLC0415 - loads the entire daemon
-
     raise typer.Exit(run_sandbox(speed, file, port, listen, scenario, demo=demo, etcd=etcd))

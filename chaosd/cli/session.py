@@ -17,7 +17,7 @@ from contextlib import suppress
 from datetime import datetime
 from functools import cached_property, wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.api_client.cluster import ClusterClient
@@ -51,12 +51,15 @@ from chaosd.ledger.store import (
     LedgerUnusable,
 )
 from chaosd.reasons import Code
-
-if TYPE_CHECKING:
-    from chaosd.config.model import Configuration, Policy
-    from chaosd.daemon.access import Access
-    from chaosd.daemon.wiring import Connection
-    from chaosd.kill.state import StrayTaint
+lazy from chaosd.cli.yaml_output import print_yaml
+lazy from chaosd.config.model import Configuration, Policy
+lazy from chaosd.daemon.access import Access, open_access
+lazy from chaosd.daemon.wiring import Connection, add_targets
+lazy from chaosd.kill.lead import ACTIVITY, Activity
+lazy from chaosd.kill.state import StrayTaint
+lazy from chaosd.kill.stray_taints import find_strays
+lazy from chaosd.loading.load import load, load_text
+lazy from chaosd.victims.rights import may_list_nodes
 
 _POLL_SECONDS = 0.5
 
@@ -88,8 +91,6 @@ class Session:
     @cached_property
     def access(self) -> Access:
         """The API server, the ledger and the Lease. Raises SignInFailed."""
-        from chaosd.daemon.access import open_access  # noqa: PLC0415
-
         access = open_access(self._kubeconfig, self._context, self.named_namespace)
         access.where()
         return access
@@ -97,8 +98,6 @@ class Session:
     @cached_property
     def connection(self) -> Connection:
         """The same, with the history and all kinds of victims. Raises SignInFailed."""
-        from chaosd.daemon.wiring import add_targets  # noqa: PLC0415
-
         return add_targets(self.access)
 
     @cached_property
@@ -185,9 +184,6 @@ class Session:
 
         Returns none if nodes can't be listed, or listing them isn't permitted.
         """
-        from chaosd.kill.stray_taints import find_strays  # noqa: PLC0415
-        from chaosd.victims.rights import may_list_nodes  # noqa: PLC0415
-
         try:
             if may_list_nodes(self.access.api):
                 namespace = self.access.namespace
@@ -220,8 +216,6 @@ class Session:
 
         If no file is given, reads the one that chaosd uses in the cluster, and prints where it is.
         """
-        from chaosd.loading.load import load, load_text  # noqa: PLC0415
-
         if self._given:
             self.source, text, environ = self._given
             loaded = load_text(text, environ)
@@ -302,8 +296,6 @@ class Session:
     def print_document(self, document: object) -> None:
         """Print JSON, or the same as YAML with ``--output yaml``."""
         if self._output == "yaml":
-            from chaosd.cli.yaml_output import print_yaml  # noqa: PLC0415
-
             print_yaml(document)
         else:
             print_json(document)
@@ -343,8 +335,6 @@ class NotStarted(Failed):
 
 def _find_missing_permission(lease: Document | None) -> str | None:
     """The first permission that the Lease's holder lacks, with the command that grants it."""
-    from chaosd.kill.lead import ACTIVITY, Activity  # noqa: PLC0415
-
     reasons = Activity.read(lease.annotations.get(ACTIVITY)).obstacles.of_all if lease else ()
     return next((reason.detail for reason in reasons if reason.code is Code.FORBIDDEN), None)
 

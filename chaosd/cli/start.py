@@ -23,6 +23,7 @@ from chaosd.cli.pod_memory import (
     read_spare_memory,
 )
 from chaosd.cli.version import print_version
+lazy from chaosd.cli.main import main as run_command
 
 FINDING_COMMANDS = ("risks", "blockers")
 """These exit 1 when they find something, so any failure exits 2, as with grep and diff."""
@@ -192,8 +193,6 @@ def main(cgroup: str = CGROUP, prefix: str = _PREFIX) -> None:
     if sys.argv[1:] == ["--version"]:
         return print_version()
     try:
-        from chaosd.cli.main import main as run_command  # noqa: PLC0415 - this takes the memory
-
         return run_command()
     except MemoryError:
         if command in _SERVERS:

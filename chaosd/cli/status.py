@@ -7,6 +7,9 @@ from typing import Annotated
 
 import typer
 from msgspec.structs import replace
+lazy from rich.live import Live
+lazy from rich.style import Style
+lazy from rich.text import Text
 
 from chaosd.calls import CallFailed
 from chaosd.cli.options import AllNamespaces
@@ -23,6 +26,7 @@ from chaosd.outputs.status import LEASE_LOST, Status, StatusInputs
 from chaosd.outputs.status import status as status_of
 from chaosd.text import one_line
 from chaosd.victims.etcd.drill.status import DrillStatus, judge_drill
+lazy from chaosd.cli.console import out
 
 _WATCH_SECONDS = 2.0
 _STRAY_SCAN_SECONDS = 30.0
@@ -160,12 +164,6 @@ def _print_changes(session: Session) -> None:
 
 def _watch_on_screen(session: Session) -> None:
     """Keep one screen up to date, for people. A failure is shown while it lasts."""
-    from rich.live import Live  # noqa: PLC0415 - only this needs it
-    from rich.style import Style  # noqa: PLC0415
-    from rich.text import Text  # noqa: PLC0415
-
-    from chaosd.cli.console import out  # noqa: PLC0415
-
     namespace = session.access.namespace
     poller = _Poller(session)
     with Live(console=out, screen=True, auto_refresh=False) as screen:

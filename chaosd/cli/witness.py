@@ -20,6 +20,8 @@ from chaosd.witness.store import Store, Unusable
 from chaosd.witness.tally import Options
 from chaosd.witness.timing import Timing
 from chaosd.witness.writes import RUNS
+lazy from chaosd.witness.postgresql import PostgreSQL
+lazy from chaosd.witness.redis import Redis, Server
 
 _DRIVERS = ("asyncpg", "redis")
 _LISTEN = ":9090"
@@ -70,8 +72,6 @@ def postgresql(
     options = Options(replicas, _parse_tolerance(tolerance))
     run = secrets.randbelow(RUNS)
     with _explained():
-        from chaosd.witness.postgresql import PostgreSQL  # noqa: PLC0415 - an extra
-
         _run(PostgreSQL(url, Password(password_file), run), options, run, listen)
 
 
@@ -103,8 +103,6 @@ def redis(
     """
     options = Options(replicas, _parse_tolerance(tolerance), is_cache=cache)
     with _explained():
-        from chaosd.witness.redis import Redis, Server  # noqa: PLC0415 - an extra
-
         server = Server(url, Password(password_file, os.environ.get("REDISCLI_AUTH")), "--url")
         password = Password(sentinel_password_file)
         sentinels = [server.sentinel_at(address, password) for address in sentinel or ()]

@@ -6,7 +6,6 @@ tests/cli/test_startup.py names what a default start must not load.
 
 from collections.abc import Callable
 from datetime import datetime
-from typing import TYPE_CHECKING
 
 from chaosd.daemon.wiring import Connection
 from chaosd.kill.context import Context
@@ -14,9 +13,10 @@ from chaosd.notify.send import read_addresses
 from chaosd.on_demand import OnDemand
 from chaosd.outputs.metrics.metrics import Metrics
 from chaosd.risks.night import NightlyScanner
-
-if TYPE_CHECKING:
-    from chaosd.daemon.web_routes import Web
+lazy from chaosd.daemon.evidence_watch import EvidenceWatch
+lazy from chaosd.daemon.instruments import install_instruments
+lazy from chaosd.daemon.web_routes import Web
+lazy from chaosd.notify.messenger import Messenger
 
 type Step = Callable[[], datetime]
 _POLL_SECONDS = 3.0
@@ -31,8 +31,6 @@ def add_measuring(context: Context, connection: Connection, *, sandbox: bool) ->
     """
 
     def build() -> Step:
-        from chaosd.daemon.instruments import install_instruments
-
         return install_instruments(context, connection, sandbox=sandbox)
 
     def has_live_kills() -> bool:
@@ -51,8 +49,6 @@ def add_messages(context: Context, connection: Connection, night: NightlyScanner
     """Return the step that sends messages, once somebody has an address."""
 
     def build() -> Step:
-        from chaosd.notify.messenger import Messenger
-
         return Messenger(context, connection.api, connection.namespace, lambda: night.blockers).step
 
     def has_addresses() -> bool:
@@ -66,8 +62,6 @@ def add_evidence(context: Context, connection: Connection, metrics: Metrics) -> 
     """Return the step that updates the gauges of workloads, once the leader is scraped."""
 
     def build() -> Step:
-        from chaosd.daemon.evidence_watch import EvidenceWatch
-
         return EvidenceWatch(context, connection, metrics).step
 
     return _once_needed(context, OnDemand(build), lambda: context.leading and metrics.was_scraped)
@@ -77,8 +71,6 @@ def add_page(context: Context, connection: Connection) -> OnDemand[Web]:
     """Return the status page and its API, which their first request loads."""
 
     def build() -> Web:
-        from chaosd.daemon.web_routes import Web
-
         return Web(context, connection)
 
     return OnDemand(build)

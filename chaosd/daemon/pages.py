@@ -48,6 +48,7 @@ from chaosd.outputs.pages.story import Story
 from chaosd.outputs.status import current_status
 from chaosd.risks.scan import format_remedy
 from chaosd.text import as_sentence
+lazy from chaosd.outputs.pages.page import configmap, html, status_text
 
 _VARY = {"Vary": "Accept"}
 _MAX_TIME_LENGTH = 40
@@ -85,8 +86,6 @@ class Pages:
         """Show whether anything can be killed and how to stop it, then a summary of the rest."""
         status = current_status(self._context)
         if not wants_html(request.headers.get("accept", "")):
-            from chaosd.outputs.pages.page import status_text  # noqa: PLC0415 - as in _render
-
             return PlainTextResponse(status_text(status, self._namespace), headers=_VARY)
         fields = {"status": status, **self._recent(), **self._last_and_next_kills(None)}
         return self._render("home.html", "./", fields, headers=_VARY)
@@ -244,8 +243,6 @@ class Pages:
         headers: Mapping[str, str] | None = None,
     ) -> Response:
         # Imported late: Jinja takes memory, and most daemons never serve a page.
-        from chaosd.outputs.pages.page import configmap, html  # noqa: PLC0415
-
         configuration = self._context.loaded.configuration
         common = {
             "cluster": configuration.cluster if configuration else "",

@@ -11,6 +11,9 @@ from chaosd.config.model import TargetKind
 from chaosd.victims.etcd.clusters import EtcdClusters
 from chaosd.victims.node.cloud import Ec2
 from chaosd.victims.target import Target
+lazy from chaosd.victims.control_plane.target import ControlPlaneTarget
+lazy from chaosd.victims.etcd.target import EtcdTarget
+lazy from chaosd.victims.node.target import NodeTarget
 
 
 def other_targets(
@@ -19,18 +22,12 @@ def other_targets(
     """Return a function for each kind, which imports and builds its Target."""
 
     def nodes() -> Target:
-        from chaosd.victims.node.target import NodeTarget
-
         return NodeTarget(reads, own_pod, cloud, namespace)
 
     def members() -> Target:
-        from chaosd.victims.etcd.target import EtcdTarget
-
         return EtcdTarget(reads, etcd)
 
     def control_plane() -> Target:
-        from chaosd.victims.control_plane.target import ControlPlaneTarget
-
         return ControlPlaneTarget(reads, etcd)
 
     return {

@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Sequence
 from email.utils import formatdate
 from functools import partial
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, NamedTuple, cast, override
+from typing import Any, NamedTuple, cast, override
 
 from starlette.applications import Starlette
 from starlette.concurrency import run_in_threadpool
@@ -27,9 +27,7 @@ from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from chaosd.http_server import HttpServer
 from chaosd.on_demand import OnDemand
-
-if TYPE_CHECKING:
-    from chaosd.daemon.web_routes import Web
+lazy from chaosd.daemon.web_routes import Web
 
 _logger = logging.getLogger(__name__)
 _PAGE_HINT = """\
@@ -55,6 +53,10 @@ SECURE = {
 """Nothing is stored, guessed at, framed, or loaded from anywhere else."""
 
 
+# An alias, because a NamedTuple evaluates its annotations, which would load the lazy import.
+type _LazyWeb = OnDemand[Web]
+
+
 class Answers(NamedTuple):
     """The sources of the HTTP answers.
 
@@ -65,7 +67,7 @@ class Answers(NamedTuple):
     metrics: Callable[[str], tuple[bytes, str]]
     unhealthy: Callable[[], tuple[str, ...]]
     unready: Callable[[], tuple[str, ...]]
-    web: OnDemand[Web] | None = None
+    web: _LazyWeb | None = None
 
 
 def application(answers: Answers, names: Collection[str] = ()) -> ASGIApp:

@@ -49,7 +49,7 @@ def parse_name(text: str, kinds: Collection[str] = ()) -> Name:
     has_slash = "/" in text
     parts = text.strip().split("/") if has_slash else text.split()
     patterns = (_NAME, _NAME, _OWNER_NAME) if has_slash else (_NAME, _NAME)
-    if len(parts) > len(patterns) or not all(map(re.fullmatch, patterns, parts)):
+    if len(parts) > len(patterns) or not all(map(re.fullmatch, patterns, parts, strict=False)):
         raise ValueError(
             f"{text!r} names nothing: write a namespace like shop, a pod or workload like "
             "shop/web, shop/Deployment/web, or Node/NAME"

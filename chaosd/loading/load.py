@@ -11,7 +11,6 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from pydantic import TypeAdapter, ValidationError
 
@@ -28,9 +27,7 @@ from chaosd.loading.sources import merge_sources, select_overrides
 from chaosd.schedule.times import MeanTime
 from chaosd.schedule.week import check_hours
 from chaosd.victims.kinds import ANY_ACTION, kind_of
-
-if TYPE_CHECKING:
-    from chaosd.loading.variables import VariableSource
+lazy from chaosd.loading.variables import VariableSource
 
 _MODEL = TypeAdapter(Configuration)
 

@@ -11,13 +11,11 @@ The result is plain data. ``load`` validates it, and reports each error at its l
 import re
 from collections.abc import Mapping
 from dataclasses import fields
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from chaosd.config.model import Configuration
 from chaosd.loading.schema import Json, to_yaml_value
-
-if TYPE_CHECKING:
-    from chaosd.loading.variables import VariableSource
+lazy from chaosd.loading.variables import VariableSource, apply_variables, read_variables
 
 PREFIX = "CHAOSD_"
 _DEFAULT_LIMITS = next(field.default for field in fields(Configuration) if field.name == "limits")
@@ -27,11 +25,15 @@ _DEFAULT_LIMITS = next(field.default for field in fields(Configuration) if field
 _IGNORED = re.compile(r"CHAOSD_(FILE|(.+_)?(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_[0-9]+_.+)?))")
 
 
+# An alias, because a NamedTuple evaluates its annotations, which would load the lazy import.
+type _Variables = list[VariableSource]
+
+
 class Merged(NamedTuple):
     """The keys of all sources, and the variables among those."""
 
     keys: Json
-    variables: list[VariableSource]
+    variables: _Variables
 
 
 def select_overrides(environ: Mapping[str, str]) -> dict[str, str]:
@@ -50,8 +52,6 @@ def merge_sources(file_keys: Json, environ: Mapping[str, str]) -> Merged:
     if not overrides:
         return Merged(_add_default_limits(file_keys), [])
     # Importing pydantic-settings takes several times as long as loading a file.
-    from chaosd.loading.variables import apply_variables, read_variables  # noqa: PLC0415
-
     variables = read_variables(overrides, PREFIX)
     return Merged(_add_default_limits(apply_variables(file_keys, variables)), variables)
 

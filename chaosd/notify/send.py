@@ -15,6 +15,9 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+lazy import apprise
+lazy from apprise.manager_plugins import NotificationManager
+
 from chaosd.cleartext import REFUSAL, is_private
 from chaosd.notify.layout import Layout, Markup, mark_up, split
 
@@ -102,8 +105,6 @@ def describe_invalid_addresses(addresses: Mapping[str, Sequence[str]]) -> Iterat
     """Describe each invalid address without revealing it. Sends nothing."""
     if not addresses:
         return
-    from apprise.manager_plugins import NotificationManager  # noqa: PLC0415 - slow, and 50 MiB
-
     services = NotificationManager()
     for name, owner_addresses in addresses.items():
         for number, address in enumerate(owner_addresses, 1):
@@ -120,8 +121,6 @@ def describe_invalid_addresses(addresses: Mapping[str, Sequence[str]]) -> Iterat
 
 
 def _is_valid(address: str) -> bool:
-    import apprise  # noqa: PLC0415
-
     # Its log would show the address. `_post` reads that log, so it must work again afterwards.
     was_disabled = apprise.logger.disabled
     apprise.logger.disabled = True
@@ -136,8 +135,6 @@ def deliver(service: Any, title: str, text: str) -> str | None:
 
     Returns None if all were sent, or else the HTTP status of the refusal, which may be empty.
     """
-    import apprise  # noqa: PLC0415
-
     markup = _MARKUP.get(type(service).__name__.removeprefix("Notify"), Markup.PLAIN)
     if markup is Markup.CARD:
         service.body_maxlen = _CARD_LIMIT
@@ -161,8 +158,6 @@ def deliver(service: Any, title: str, text: str) -> str | None:
 
 def _post(service: Any, layout: Layout, title: str, text: str) -> str | None:
     """Send one part. Returns the same as `deliver`."""
-    import apprise  # noqa: PLC0415
-
     formats = apprise.NotifyFormat
     body_format = formats.HTML if layout.markup is Markup.HTML else formats.TEXT
     # Apprise would escape a code block for a service to which it sends Markdown.
@@ -195,8 +190,6 @@ def _refuse_public_http(event: str, arguments: tuple[Any, ...]) -> None:
 
 def _main() -> int:
     """Send the message on standard input. Prints only the HTTP status of a refusal."""
-    import apprise  # noqa: PLC0415
-
     address, title, text = json.load(sys.stdin)
     sys.addaudithook(_refuse_public_http)
     sender = apprise.Apprise()

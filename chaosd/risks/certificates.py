@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 from urllib.parse import urlsplit
 
+lazy from cryptography import x509
+
 from chaosd.findings import Finding
 from chaosd.k8s.meta import Object
 from chaosd.risks.advice import Advice, format_span
@@ -98,8 +100,6 @@ def _decode(bundle: str) -> bytes | None:
 
 
 def _expiry(pem: bytes) -> datetime | None:
-    from cryptography import x509  # noqa: PLC0415 - slow to import, and most commands don't need it
-
     try:
         return x509.load_pem_x509_certificate(pem).not_valid_after_utc
     except ValueError, x509.InvalidVersion:

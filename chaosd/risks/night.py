@@ -22,6 +22,7 @@ from chaosd.on_demand import LOADING
 from chaosd.risks.blockers.record import Blocker
 from chaosd.schedule.times import number
 from chaosd.victims.rights import find_missing_permissions, permissions_for_risks
+lazy from chaosd.risks import night_scan
 
 _WINDOW_START = time(1)
 _WINDOW_LENGTH = timedelta(hours=4)
@@ -149,12 +150,11 @@ class NightlyScanner:
         began = context.clock.now()
         self._write(Night(began, context.night.risks, self.blockers))
         with LOADING:
-            from chaosd.risks import night_scan  # noqa: PLC0415 - all the rules
-
+            scans = night_scan  # this first use imports all the rules
         # Each reads the cluster again, because their objects may not fit into memory together.
-        context.night.risks = night_scan.find_risks(api, configuration, self._server, context)
-        self.blockers = night_scan.find_blockers(api, configuration)
-        zones = night_scan.forecast_zones(api, configuration)
+        context.night.risks = scans.find_risks(api, configuration, self._server, context)
+        self.blockers = scans.find_blockers(api, configuration)
+        zones = scans.forecast_zones(api, configuration)
         context.night.risks = replace(context.night.risks, zones=zones)
         self._write(Night(began, context.night.risks, self.blockers))
 

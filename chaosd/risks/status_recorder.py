@@ -13,6 +13,7 @@ from chaosd.kill.context import Context
 from chaosd.ledger.ledger import Ledger
 from chaosd.on_demand import LOADING
 from chaosd.risks.night import MAX_LATENESS, Night, last_scan_due
+lazy from chaosd.risks.evidence import read_evidence
 
 _STEP_SECONDS = 60.0
 _TIMEOUT_SECONDS = 120.0
@@ -50,12 +51,11 @@ class StatusRecorder:
     def record(self, configuration: Configuration, ledger: Ledger) -> None:
         """Record now, unless workloads or kills are missing. Raises CallFailed."""
         with LOADING:
-            from chaosd.risks.evidence import read_evidence  # noqa: PLC0415 - the whole report
-
+            read = read_evidence  # this first use imports the whole report
         store = HistoryDocument(self._api, self._namespace, RISKS_NAME)
         document = store.read()  # first, so that a leader that stalls can't replace a newer one
         history = self._context.history
-        evidence = read_evidence(
+        evidence = read(
             self._api, self._namespace, history, ledger, configuration, Place(), _TIMEOUT_SECONDS
         )
         night = Night.read(document.text) if document else Night()

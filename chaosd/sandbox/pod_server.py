@@ -6,6 +6,11 @@ from contextlib import suppress
 from datetime import datetime, timedelta
 from http import HTTPStatus
 
+lazy from h2.config import H2Configuration
+lazy from h2.connection import H2Connection
+lazy from h2.events import StreamEnded
+lazy from h2.exceptions import H2Error
+
 from chaosd.sandbox.annotations import seconds_of
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.cuts import WHEN_CUT
@@ -50,11 +55,6 @@ def serve_request(
 
 def _answer_call(connection: socket.socket, data: bytes) -> None:
     """Answer each gRPC call with OK. An idle channel gets a GOAWAY."""
-    from h2.config import H2Configuration  # noqa: PLC0415
-    from h2.connection import H2Connection  # noqa: PLC0415
-    from h2.events import StreamEnded  # noqa: PLC0415
-    from h2.exceptions import H2Error  # noqa: PLC0415
-
     server = H2Connection(H2Configuration(client_side=False))
     server.initiate_connection()
     with suppress(H2Error):

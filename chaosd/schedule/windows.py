@@ -15,6 +15,8 @@ from functools import lru_cache
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct
+lazy import holidays
+lazy from holidays.registry import EntityLoader
 
 from chaosd.schedule.month import MonthDays
 from chaosd.schedule.period import EACH_YEAR, Period
@@ -90,9 +92,8 @@ def holidays_in(country: str, subdivision: str | None, year: int) -> Mapping[dat
     Without a subdivision, these are the national ones and those that at least half of the regions
     keep. Those of any region would be 53 weekdays in the US. Raises ValueError as `check_holidays`.
     """
-    # Imported late: it costs more time than everything else here, and few configurations need it.
-    import holidays  # noqa: PLC0415
 
+    # Imported late: it costs more time than everything else here, and few configurations need it.
     def read(region: str | None) -> dict[date, str]:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore", DeprecationWarning)  # old names of regions still work
@@ -116,9 +117,6 @@ def holidays_in(country: str, subdivision: str | None, year: int) -> Mapping[dat
 def check_holidays(country: str, subdivision: str | None) -> None:
     """Check that the holidays of a country, and of its subdivision if one is given, are known.
     Raises ValueError if not, with what to write."""
-    import holidays  # noqa: PLC0415
-    from holidays.registry import EntityLoader  # noqa: PLC0415
-
     # Not `list_supported_countries`, which imports all 250 of them.
     if country not in EntityLoader.get_country_codes(include_aliases=True):
         # No guess: a similar code is another country. GER is not GE.

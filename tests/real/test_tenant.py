@@ -79,7 +79,9 @@ def is_kept(wanted: Any, stored: Any) -> bool:
     if isinstance(wanted, dict):
         return all(is_kept(part, (stored or {}).get(key)) for key, part in wanted.items())
     if isinstance(wanted, list | tuple):
-        return len(stored or ()) >= len(wanted) and all(map(is_kept, wanted, stored or ()))
+        return len(stored or ()) >= len(wanted) and all(
+            map(is_kept, wanted, stored or (), strict=False)
+        )
     return bool(wanted == stored or not wanted)
 
 

@@ -76,7 +76,7 @@ async def _try_freeze() -> None:
         loop = asyncio.get_running_loop()
         loop.call_later(_LEAVES_SERVICE, endpoints.pop, 0)
         loop.call_later(_HOLD, pods[0].send_signal, signal.SIGCONT)
-        await asyncio.gather(*map(_report_outage, callers, callers.values()))
+        await asyncio.gather(*map(_report_outage, callers, callers.values(), strict=True))
 
 
 async def _main() -> None:

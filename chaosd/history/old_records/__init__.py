@@ -12,8 +12,6 @@ nothing.
 Every text in this package is what a release has stored: don't reword it.
 """
 
-from typing import TYPE_CHECKING
-
 from msgspec.structs import replace
 
 from chaosd.history.old_records import (
@@ -29,9 +27,7 @@ from chaosd.history.old_records import (
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.so_far import shown_so_far
-
-if TYPE_CHECKING:
-    from chaosd.history.records import Kill
+lazy from chaosd.history.records import Kill
 
 # Each upgrade returns the same object if that needs nothing.
 _OF_KILL = (

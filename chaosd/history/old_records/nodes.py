@@ -1,15 +1,11 @@
 """Works out what really happened to a node, where an earlier release recorded less."""
 
-from typing import TYPE_CHECKING
-
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.history.kinds import TAINT
 from chaosd.k8s.meta import NODE
-
-if TYPE_CHECKING:
-    from chaosd.history.records import Kill
+lazy from chaosd.history.records import Kill
 
 _MACHINE_ACTIONS = (Action.REBOOT, Action.TERMINATE)
 _NODE_ACTIONS = (Action.DRAIN, *_MACHINE_ACTIONS)

@@ -1,15 +1,12 @@
 """Derives codes from the reasons that earlier releases stored only as sentences."""
 
 import re
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from chaosd.ledger.ledger import CAUSE_UNKNOWN, Verdict
 from chaosd.ledger.shown import CheckCause, ServiceCheck, Shown
-
-if TYPE_CHECKING:
-    from chaosd.history.records import Kill
+lazy from chaosd.history.records import Kill
 
 _OLD_RECOVERY_TEXT = re.compile(
     r"^(?:(\d+) of \1 (?:pods|nodes of the pool) Ready(?: for \d+ s)?|node \S+ is Ready)"

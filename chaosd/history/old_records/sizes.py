@@ -1,15 +1,12 @@
 """Applies the ledger's bounds to records that were stored before there were any."""
 
 from functools import lru_cache
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from chaosd.k8s.meta import is_workload_key
 from chaosd.ledger.bounds import MAX_TEXT_BYTES, bound_node_pods, bound_pods, bound_shown
-
-if TYPE_CHECKING:
-    from chaosd.history.records import Kill
+lazy from chaosd.history.records import Kill
 
 # The same workloads come up in record after record.
 _is_workload_key = lru_cache(maxsize=1024)(is_workload_key)

@@ -5,14 +5,15 @@
 
 import ssl
 from contextlib import suppress
-from typing import TYPE_CHECKING
+
+lazy from h2 import events
+lazy from h2.connection import H2Connection
+lazy from h2.events import ConnectionTerminated, Event
+lazy from h2.exceptions import H2Error
 
 from chaosd.http import Deadline
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, USER_AGENT, BadAnswer, Sockets, Wire
 from chaosd.measure.service.routes import HEALTH_CALL
-
-if TYPE_CHECKING:
-    from h2.events import Event
 
 _EMPTY_MESSAGE = bytes(5)  # not compressed, no length: it asks about the server as a whole
 _FRAME_HEADER_BYTES = 9
@@ -44,8 +45,6 @@ class Channel(Wire):
         *,
         tls: bool,
     ) -> None:
-        from h2.connection import H2Connection  # noqa: PLC0415 - see the module's docstring
-
         self._h2 = H2Connection()
         self._host = host
         self._scheme = "https" if tls else "http"
@@ -63,8 +62,6 @@ class Channel(Wire):
 
         The gRPC status only tells a proxy's answers apart: "unimplemented" is an answer too.
         """
-        from h2 import events  # noqa: PLC0415
-
         self._send_call(deadline)
         status = b""
         while True:
@@ -86,8 +83,6 @@ class Channel(Wire):
                     return int(status)
 
     def _send_call(self, deadline: Deadline) -> None:
-        from h2.exceptions import H2Error  # noqa: PLC0415
-
         headers = {
             ":method": "POST",
             ":scheme": self._scheme,
@@ -116,9 +111,6 @@ class Channel(Wire):
 
     def _read_frame(self, deadline: Deadline) -> list[Event]:
         """Read one frame. Given several, ``h2`` would lose a GOAWAY that a PING follows."""
-        from h2.events import ConnectionTerminated  # noqa: PLC0415
-        from h2.exceptions import H2Error  # noqa: PLC0415
-
         self._fill(_FRAME_HEADER_BYTES, deadline)
         if (length := int.from_bytes(self._frame[:3])) > _MAX_FRAME_BYTES:
             raise BadAnswer(_NOT_HTTP2)

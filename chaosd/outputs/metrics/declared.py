@@ -6,7 +6,7 @@ from typing import Any
 from msgspec import Struct
 from prometheus_client.metrics_core import GaugeMetricFamily, Metric
 
-type Values = float | None | Mapping[Any, float]
+type Values = float | Mapping[Any, float] | None
 """What a gauge reads: one value, none, or several keyed by a label or a tuple of labels."""
 
 

@@ -8,21 +8,20 @@ from heapq import nsmallest
 from itertools import groupby
 from operator import attrgetter
 from pkgutil import resolve_name
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from zoneinfo import ZoneInfo
+
+lazy from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from chaosd.duration import render
 from chaosd.reasons import Reason
 from chaosd.refusals import describe_counts, describe_refusal, find_step
 from chaosd.text import MAX_LINES, one_line, several, table_lines, wrap
-
-if TYPE_CHECKING:
-    from jinja2 import Environment
-
-    from chaosd.evidence.fleet.failure_kind_status import Column
-    from chaosd.evidence.fleet.judged_workload import Judgement
-    from chaosd.evidence.fleet.tally import Tally
-    from chaosd.outputs.status import Obstacle, Status
+lazy from chaosd.evidence.fleet.failure_kind_status import Column
+lazy from chaosd.evidence.fleet.judged_workload import Judgement
+lazy from chaosd.evidence.fleet.tally import Tally
+lazy from chaosd.outputs.pages.template_bytecode import TemplateBytecode
+lazy from chaosd.outputs.status import Obstacle, Status
 
 _CAMEL_CASE_BOUNDARY = re.compile(r"(?<=[a-z0-9])(?=[A-Z])")
 _DAY = timedelta(days=1)
@@ -187,10 +186,6 @@ def _imported_on_use(name: str) -> Callable[..., object]:
 @cache
 def _environment(*, for_browsers: bool) -> Environment:
     # Imported late to save memory in a daemon whose page is never opened.
-    from jinja2 import Environment, PackageLoader, StrictUndefined  # noqa: PLC0415
-
-    from chaosd.outputs.pages.template_bytecode import TemplateBytecode  # noqa: PLC0415
-
     text_options = {"finalize": _sanitize, "bytecode_cache": TemplateBytecode()}
     options: dict[str, Any] = {} if for_browsers else text_options
     environment = Environment(

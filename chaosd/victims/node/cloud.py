@@ -10,7 +10,12 @@ import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import datetime, timedelta
+from importlib.util import find_spec
 from typing import Any
+
+lazy import boto3
+lazy from botocore import exceptions as aws
+lazy from botocore.config import Config
 
 from chaosd.calls import Answered, CallFailed, NotFound, NotSent, ServerFault, Unanswered
 from chaosd.ledger.ledger import Step, StepState
@@ -124,8 +129,6 @@ class Ec2:
         if self._is_remote:
             raise OutOfReach("only chaosd's pod has its credentials")
         with _translate_errors():
-            from botocore.config import Config  # noqa: PLC0415 - an extra, and slow to import
-
             config = Config(
                 connect_timeout=timeout,
                 read_timeout=timeout,
@@ -155,18 +158,14 @@ def _region(provider_id: str) -> str | None:
 
 
 def _session() -> Any:
-    import boto3  # noqa: PLC0415 - an extra, and slow to import
-
     return boto3.session.Session()
 
 
 @contextmanager
 def _translate_errors() -> Iterator[None]:
     """Turn boto3's exceptions into those of :mod:`chaosd.calls`."""
-    try:
-        from botocore import exceptions as aws  # noqa: PLC0415 - an extra
-    except ImportError as error:
-        raise NotSent('boto3 is not installed: pip install "chaosd[aws]"') from error
+    if not find_spec("boto3"):
+        raise NotSent('boto3 is not installed: pip install "chaosd[aws]"')
     try:
         yield
     except aws.ClientError as error:
