@@ -33,6 +33,7 @@ PURE = (
     "schedule",
     "ledger",
     "kill",
+    "review",
     "victims",
     "history",
     "evidence",

@@ -38,6 +38,7 @@ class Loop:
         self._report = report
         self._last_progress = clock.boot()  # when a step began or ended
         self._stop = Event()
+        self._woken = Event()
         self._thread = Thread(target=self._run, name=f"chaosd-{name}", daemon=True)
 
     def start(self) -> None:
@@ -46,6 +47,11 @@ class Loop:
     def stop(self) -> None:
         """Ask the loop to end after the current step."""
         self._stop.set()
+        self.wake()
+
+    def wake(self) -> None:
+        """End the current pause, or skip the next one if a step is running."""
+        self._woken.set()
 
     def join(self, seconds: float | None = None) -> bool:
         """Wait for the thread, and return whether it has ended."""
@@ -68,4 +74,5 @@ class Loop:
                     self._report.failed(f"loop {self.name}", error)
                 seconds = RETRY_DELAY
             self._last_progress = self._clock.boot()
-            self._stop.wait(min(max(self._clock.real(seconds), 0.0), _MAX_WAIT))
+            self._woken.wait(min(max(self._clock.real(seconds), 0.0), _MAX_WAIT))
+            self._woken.clear()

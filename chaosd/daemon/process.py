@@ -25,6 +25,7 @@ from chaosd.outputs.logs.reporter import Reporter
 from chaosd.outputs.metrics.metrics import Metrics
 from chaosd.outputs.status import current_status
 from chaosd.probes.ask import ProbeChecker, ProbeWatch
+from chaosd.review.follow_up import FollowUp
 from chaosd.risks.night import NightlyScanner
 from chaosd.risks.status_recorder import StatusRecorder
 
@@ -58,9 +59,11 @@ class Process:
             "reload": Reload(context, daemon_event_template(connection)).step,
             "lead": self.lead.step,
             "observe": partial(self._observe, Observer(context)),
+            "review": FollowUp(context).step,
             "plan": self.timetable.plan,
         }
         self._loops = self._make_loops(self.steps)
+        self._review_loop = next(loop for loop in self._loops if loop.name == "review")
         self._watchers = self._make_loops(watchers)
         self.http: list[HttpServer] = []
         """Its HTTP servers, which keep answering until it has stopped."""
@@ -74,6 +77,7 @@ class Process:
         try:
             return observer.step()
         finally:  # it has just read the ledger
+            self._review_loop.wake()
             self.timetable.take_requests()
 
     def start(self) -> None:

@@ -3,9 +3,10 @@
 The loops here are actors: ``step()`` does what is due, and returns when to call it again. Nothing
 here uses a thread, a sleep or a scheduler, so tests can drive it in virtual time.
 
+Nothing here judges a result. ``review`` is the interface to the code that does.
+
 The code uses these words, besides those of docs/glossary.md:
 
-- account: a result's three lines
 - begun, unknown: an attempt that has more steps to come, or isn't settled yet
 - fence: to make a late request fail
 - lock: a key, such as a workload, that only one open intent can hold

@@ -19,6 +19,8 @@ from chaosd.text import local
 
 MAX_LATE = timedelta(seconds=30)
 """How long after its scheduled time an attempt may still start."""
+MAX_REDRAW_TIME = MAX_LATE / 3
+"""Attempts run one at a time, and those of other policies must not become too late."""
 _NO_CONFIGURATION = Reason(Code.CONFIGURATION_INVALID, "there is no valid configuration")
 
 

@@ -8,7 +8,7 @@ from itertools import islice
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.actions import CheckName, facts_of, facts_of_policy, skips_drain
+from chaosd.actions import CheckName, facts_of, skips_drain
 from chaosd.config.front_door import FrontDoor
 from chaosd.config.model import BudgetMode, Configuration, Policy, Select, TargetKind
 from chaosd.k8s.meta import NODE, WorkloadKey
@@ -17,8 +17,8 @@ from chaosd.k8s.owner_values import parse_switch
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.fair_bound import in_turns
-from chaosd.ledger.ledger import UNKNOWN, Intent, Revision, Victim
-from chaosd.ledger.shown import CheckCause, DoorResult, ServiceCheck, Shown
+from chaosd.ledger.ledger import UNKNOWN, Revision, Victim
+from chaosd.ledger.shown import DoorResult
 from chaosd.reasons import Code, Reasons
 from chaosd.victims.opt_in import ErrorVeto, ignored_keys
 from chaosd.victims.target import Candidate, Impact, Scope, Target
@@ -191,21 +191,6 @@ def why_turned_off(policy: Policy, annotations: Mapping[str, str]) -> str | None
     if not allows_measuring(annotations):
         return f"its annotation {SHUTDOWN_PROBE} turns the check off"
     return None
-
-
-def note_if_turned_off(intent: Intent, policy: Policy, annotations: Mapping[str, str]) -> Intent:
-    """Record it if a pod loses its dependency while the check is turned off.
-
-    Without requests an idle pod sends no packets, and would seem not to use the dependency.
-    """
-    if policy.dry_run or not facts_of_policy(policy).isolates:
-        return intent
-    switch = why_turned_off(policy, annotations)
-    if switch is None:
-        return intent
-    why = f"{switch}, so chaosd sent no requests and did not watch the pod"
-    check = ServiceCheck(why=why, cause=CheckCause.TURNED_OFF)
-    return replace(intent, shown=Shown(checks={intent.workload: check}))
 
 
 def measured_subject(

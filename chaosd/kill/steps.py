@@ -5,7 +5,7 @@ from msgspec.structs import replace
 from chaosd.calls import Conflict, ServerFault, Unanswered
 from chaosd.kill.admission import as_configured, call_off_reason, next_step_reasons
 from chaosd.kill.context import Context
-from chaosd.kill.events import EventPublisher, build_step_events
+from chaosd.kill.events import EventSender, build_step_events
 from chaosd.kill.executor import SEND_WITHIN, Executor
 from chaosd.kill.guards import under_way_reasons
 from chaosd.kill.log_events import IntentEvent
@@ -30,10 +30,10 @@ _MAX_STEPS_AT_ONCE = 10
 class Steps:
     """Reserves and executes later steps. The attempt and the observer each have their own."""
 
-    def __init__(self, context: Context, publisher: EventPublisher) -> None:
+    def __init__(self, context: Context) -> None:
         self._context = context
         self._executor = Executor(context)
-        self._publisher = publisher
+        self._events = EventSender(context)
         self._next_step_at: dict[str, float] = {}  # when to ask the target again
 
     def note_seen(self, intent: Intent, seen: str, left: int | None = None) -> None:
@@ -137,7 +137,7 @@ class Steps:
             settled = self._executor.execute(changed.intents[intent.id])
             # Pods that have to be down together don't wait for Events. Those come with the result.
             if settled and not settled.group and settled.steps[-1].state is StepState.KILLED:
-                self._publisher.make(settled, build_step_events(settled)[-1:])
+                self._events.send(settled, build_step_events(settled)[-1:])
             return settled is not None
         except (Conflict, Unanswered, ServerFault) as error:
             # Nothing was sent. If the step was written after all, it is fenced and fails.

@@ -77,6 +77,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.ledger.action_state import Freeze, Thaw
+from chaosd.ledger.failing_checks import without_failure
 from chaosd.ledger.last_kills import Needs, prune_last_kills
 from chaosd.ledger.ledger import (
     KEEP,
@@ -181,6 +182,9 @@ def reserve(ledger: Ledger, intent: Intent) -> Ledger | Refusal:
         runs = {**ledger.placebos.open, intent.id: intent}
         return replace(ledger, placebos=replace(ledger.placebos, open=runs))
     if not intent.dry_run:
+        if intent.workload in ledger.failing_checks:  # the policy kills it after all
+            left = without_failure(ledger.failing_checks, intent.workload, intent.policy)
+            ledger = replace(ledger, failing_checks=left)
         return replace(ledger, intents={**ledger.intents, intent.id: intent})
     closed = replace(
         intent,

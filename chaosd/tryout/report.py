@@ -22,4 +22,4 @@ class FailureReport:
     def _ignore(self, *_args: Any, **_fields: Any) -> None:
         """The command reads the progress from the ledger."""
 
-    attempted = stepped = settled = judged = observed = noted = _ignore
+    attempted = stepped = showed = settled = judged = observed = noted = _ignore

@@ -34,6 +34,8 @@ class Child:
         self.site = site
         self.lines: list[dict[str, Any]] = []
         self.words: list[str] = []
+        self.output: list[str] = []
+        """Both, as text and in their order."""
         self._process = launch(
             [
                 *("run", str(site.file), "--kubeconfig", str(site.kubeconfig)),
@@ -67,6 +69,7 @@ class Child:
 
     def _read(self) -> None:
         for line in self._process.output:
+            self.output.append(line)
             try:
                 self.lines.append(json.loads(line))
             except ValueError:

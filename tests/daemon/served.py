@@ -79,6 +79,8 @@ class Served:
         for name, step in process.steps.items():
             if self._wakes.get(name, now) <= now:
                 self._wakes[name] = step()
+                if name == "observe":
+                    self._wakes["review"] = now
         process.timetable.run()
         self.site.sandbox.controllers.step()
 

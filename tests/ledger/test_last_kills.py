@@ -7,12 +7,12 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.kill.cooldown import gap_reasons
-from chaosd.kill.retention import longest_retention, needs_of
 from chaosd.ledger.last_kills import MAX_SPARE
 from chaosd.ledger.ledger import LastKill, Ledger, workload_hash
 from chaosd.ledger.rules import prune
 from chaosd.ledger.store import MAX_BYTES, decode, encode
 from chaosd.reasons import Code
+from chaosd.review.retention import longest_retention, needs_of
 from chaosd.schedule.times import MeanTime, Rate
 from tests.ledger.ledgers import (
     NOW,

@@ -131,7 +131,7 @@ def drain(**changes: Any) -> Intent:
 
 def told(scene: Scene) -> Status:
     """The status as a daemon puts it together."""
-    scene.observer.step()
+    scene.observe()
     return current_status(scene.context)
 
 

@@ -7,9 +7,9 @@ import pytest
 from msgspec.structs import replace
 from prometheus_client.parser import text_string_to_metric_families as parse
 
-from chaosd.kill.events import build_events
 from chaosd.ledger.ledger import EtcdCost, Verdict
 from chaosd.reasons import Code, Reason
+from chaosd.review.events import build_events
 from chaosd.victims.etcd.backups import BackupReading, SnapshotCheck
 from chaosd.victims.etcd.health import ClusterHealth
 from tests.outputs.etcd_scene import backed_up, saw, standing, with_sizes
@@ -158,7 +158,7 @@ def test_backups_and_snapshots() -> None:
 def test_a_verdict_says_what_was_measured(verdict: Verdict) -> None:
     """In the log, the Event and the histograms. Forgiving doesn't count it a second time."""
     scene = Scene()
-    scene.observer.step()
+    scene.observe()
     scene.attempt()
     scene.watch(3)
     assert "etcd" not in lines_about(scene, "verdict reported")[0]

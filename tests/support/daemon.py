@@ -45,7 +45,7 @@ class Daemon:
         self.busy: set[str] = set()
         self.context = build_context(connection, settings, report, name)
         self.process = Process(self.context, connection)
-        self.wakes = {name: self.boot() for name in self.process.steps}
+        self.wakes = {name: self.boot() for name in self.process.steps if name != "review"}
 
     def add_preflight(self) -> None:
         """Add the thread that checks permissions, and searches for what a lost ledger left."""
@@ -67,11 +67,19 @@ class Daemon:
         return min(due, default=(1e9, ""))
 
     def step(self, thread: str) -> None:
-        """Let one of its threads go on."""
+        """Let one of its threads go on. The observer wakes the review, which goes on right away."""
+        self.step_alone(thread)
+        if thread == "observe" and "review" not in self.busy:
+            self.step_alone("review")
+
+    def step_alone(self, thread: str) -> None:
+        """Let one of its threads go on, while all others stand still."""
         self.busy.add(thread)
         try:
             if thread == "attempts":
                 self.process.timetable.run()
+            elif thread == "review":
+                self.process.steps[thread]()
             else:
                 wake = self.process.steps[thread]()
                 self.wakes[thread] = self.boot() + (wake - self.clock.now()).total_seconds()

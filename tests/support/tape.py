@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any
 
+from chaosd.kill.log_events import log_line_of
 from chaosd.outputs.status import current_status
 from chaosd.reasons import Reasons
 
@@ -55,6 +56,10 @@ class Tape:
 
     def stepped(self, intent: Any, what: str, **fields: object) -> None:
         self.lines.append(f"{intent.id} {what} {fields}")
+
+    def showed(self, intent: Any, part: Any) -> None:
+        event, fields = log_line_of(part)
+        self.stepped(intent, event, **fields)
 
     def settled(self, intent: Any) -> None:
         self.results.append((intent.id, str(intent.result)))

@@ -248,12 +248,12 @@ def places(action: str) -> dict[tuple[str, ...], int]:
     """Where a thread sends a request for the first time between the same neighbours. Who leads and
     what the file says is asked in the same way whatever is killed."""
     result: dict[tuple[str, ...], int] = {}
-    for thread in ("attempts", "observe", "lead", "reload", "plan"):
+    for thread in ("attempts", "observe", "review", "lead", "reload", "plan"):
         own = [index for index, call in enumerate(recorded(action)) if call.thread == thread]
         names = (re.sub(GENERATED, "*", recorded(action)[index].what) for index in own)
         named = ["", *names, ""]
         for place, index in enumerate(own):
-            if thread in ("attempts", "observe") or action == "evict":
+            if thread in ("attempts", "observe", "review") or action == "evict":
                 result.setdefault((thread, *named[place : place + 3]), index)
     return result
 

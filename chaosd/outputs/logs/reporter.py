@@ -11,9 +11,9 @@ from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.traffic_findings import with_traffic_findings
 from chaosd.evidence.wording.overall import serving_of
 from chaosd.kill.context import Context
-from chaosd.kill.log_events import IntentEvent, Operation
+from chaosd.kill.log_events import IntentEvent, Operation, log_line_of
 from chaosd.ledger.ledger import Intent, Verdict
-from chaosd.ledger.shown import Served
+from chaosd.ledger.shown import Served, Shown
 from chaosd.outputs.logs.changes import LoggedState, reason_fields
 from chaosd.outputs.logs.etcd_log import (
     cost_fields,
@@ -85,6 +85,11 @@ class Reporter:
             is_warning = outcome == Outcome.FAILED
         log = self._logger.warning if is_warning else self._logger.info
         log(str(what), **_intent_fields(intent), **step, **_without_empty(fields), **repeated)
+
+    def showed(self, intent: Intent, part: Shown) -> None:
+        """Log a part of a kill's measurements, with what real traffic adds to it."""
+        event, fields = log_line_of(with_traffic_findings(part, intent.workload))
+        self.stepped(intent, event, **fields)
 
     def settled(self, intent: Intent) -> None:
         """Count and log a result. Only one process is told about each."""

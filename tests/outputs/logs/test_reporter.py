@@ -209,8 +209,8 @@ def test_a_halt_in_force_at_the_start_is_logged() -> None:
     scene = Scene()
     store, stop = scene.context.store, Halt("alice", "freeze", START)
     store.change(lambda ledger: halt(ledger, stop))
-    scene.observer.step()
-    scene.observer.step()
+    scene.observe()
+    scene.observe()
     assert events(scene).count("halted") == 1
 
 

@@ -111,5 +111,5 @@ def test_requests_count_by_code_and_take_time() -> None:
 def test_the_first_event_shows_as_an_increase() -> None:
     """Series of a known policy begin at zero, so that Prometheus sees their first event."""
     scene = Scene()
-    scene.observer.step()
+    scene.observe()
     assert scene.value("chaosd_verdicts_total", policy="web", verdict="notRecovered") == 0

@@ -17,7 +17,7 @@ def zeros(scene: Scene, name: str, **labels: str) -> set[str]:
 def test_only_selected_namespaces_get_series() -> None:
     scene = Scene(configuration(policy(select=Select(namespaces=("team-*", "!team-b")))))
     scene.metrics.expect_kills_in(["team-a", "team-b", "shop"])
-    scene.observer.step()
+    scene.observe()
     assert zeros(scene, "chaosd_kills_total", result="killed") == {"team-a"}
     assert zeros(scene, "chaosd_recovery_seconds_count") == {"team-a"}
     assert scene.value("chaosd_attempts_total", policy="web", target="pod", result="skipped") == 0
@@ -27,7 +27,7 @@ def test_a_tenant_with_ever_new_namespaces_adds_no_series_beyond_the_cap() -> No
     scene = Scene()
     for batch in "ab":
         scene.metrics.expect_kills_in(f"{batch}-{number}" for number in range(MAX_COUNTED - 1))
-        scene.observer.step()
+        scene.observe()
     assert len(zeros(scene, "chaosd_kills_total", result="killed")) == MAX_COUNTED
     assert len(zeros(scene, "chaosd_recovery_seconds_count")) == MAX_TIMED
 
@@ -36,7 +36,7 @@ def test_a_dry_run_takes_no_series_from_a_live_policy() -> None:
     scene = Scene(configuration(policy(name="trial", dry_run=True), policy(name="live")))
     for opted_in in (1, MAX_COUNTED + 1):
         scene.metrics.expect_kills_in(f"team-{number}" for number in range(opted_in))
-        scene.observer.step()
+        scene.observe()
     assert len(zeros(scene, "chaosd_kills_total", policy="live")) == MAX_COUNTED
     assert len(zeros(scene, "chaosd_kills_total", policy="trial")) == MAX_COUNTED
     assert len(zeros(scene, "chaosd_recovery_seconds_count", policy="live")) == MAX_TIMED

@@ -88,7 +88,7 @@ def test_a_workload_that_is_deleted_while_down_is_not_back() -> None:
     for _ in range(30):  # what is down is read less often
         scene.time.passes(1)
         scene.lead.step()
-        scene.observer.step()
+        scene.observe()
     assert standing(scene) == ("notRecovered", "unknown", "failed")
 
 
@@ -100,10 +100,10 @@ def test_only_the_leader_lists_kills_and_a_new_process_lists_the_same() -> None:
     assert len(rows) == 1
     second = Scene()
     second.ledger.document = first.ledger.document
-    second.observer.step()
+    second.observe()
     assert scraped(second, AT) == rows
     first.context.leader.entry = None
-    first.observer.step()
+    first.observe()
     assert scraped(first, AT) == []
 
 

@@ -49,7 +49,7 @@ def busy(**changes: Any) -> Scene:
     drain = policy("drain", target=TargetKind.NODE, action=Action.DRAIN)
     scene = Scene(configuration(web, policy("night", windows=nights()), drain, **changes))
     scene.context.plan.kill_intervals = {"web": 3600.0}
-    scene.observer.step()
+    scene.observe()
     scene.attempt()
     scene.watch(34)
     scene.context.showed(next(iter(scene.context.store.newest().ledger.outcomes)), FAILED_CALLERS)
@@ -200,7 +200,7 @@ def test_the_name_of_the_cluster_is_on_every_sample(read: bool) -> None:
 def test_whether_anything_can_be_killed_is_what_the_status_says() -> None:
     """One series, with the reason why not."""
     scene = Scene()
-    scene.observer.step()
+    scene.observe()
 
     def shown() -> list[str]:
         text = scene.metrics.render()[0].decode()
@@ -208,7 +208,7 @@ def test_whether_anything_can_be_killed_is_what_the_status_says() -> None:
 
     assert shown() == ['chaosd_can_kill{reason="none"} 1.0']
     scene.context.config.loaded = Loaded(configuration(halted=True), (), "another")
-    scene.observer.step()
+    scene.observe()
     assert shown() == ['chaosd_can_kill{reason="halted"} 0.0']
 
 
@@ -216,7 +216,7 @@ def test_the_first_event_after_a_start_is_an_increase() -> None:
     """Series begin at zero for what the policies name, and for what the ledger remembers."""
     named = policy(select=Select(namespaces=("shop", "team-*")))
     first = Scene(configuration(named))
-    first.observer.step()
+    first.observe()
     of_web = {"policy": "web", "namespace": "shop"}
     killed = {**of_web, "target": "pod", "action": "evict", "result": "killed"}
     assert first.value("chaosd_recovery_seconds_count", **of_web) == 0
@@ -228,7 +228,7 @@ def test_the_first_event_after_a_start_is_an_increase() -> None:
     next_ = Scene(configuration(policy()))
     next_.ledger.document = first.ledger.document
     assert next_.value("chaosd_recovery_seconds_count", **of_web) is None
-    next_.observer.step()
+    next_.observe()
     assert next_.value("chaosd_recovery_seconds_count", **of_web) == 0
 
 

@@ -69,7 +69,7 @@ def test_the_first_scrape_has_zeros_and_only_the_leader_counts() -> None:
     zeros = dict.fromkeys(set(KillResult) - {KillResult.PENDING, KillResult.NOT_KILLED}, 0)
     assert scrape(scene) == zeros
     entry, scene.context.leader.entry = scene.context.leader.entry, None
-    scene.observer.step()
+    scene.observe()
     assert scrape(scene) == zeros
     scene.context.leader.entry = entry
     scene.watch(3)

@@ -15,12 +15,12 @@ LOADED_AT = "chaosd_configuration_last_load_success_timestamp_seconds"
 
 def test_an_inconclusive_verdict_has_one_event_and_is_counted_once() -> None:
     scene = Scene()
-    scene.observer.step()
+    scene.observe()
     scene.attempt()
     scene.pods.recovery = Recovery(whole=False, closed=True, detail="it was deleted")
     for _ in range(2):
         scene.time.passes(1)
-        scene.observer.step()
+        scene.observe()
     assert [event.reason for event in scene.conditions.made[-2:]] == [
         "ChaosKilled",
         "ChaosInconclusive",
@@ -31,7 +31,7 @@ def test_an_inconclusive_verdict_has_one_event_and_is_counted_once() -> None:
 
 def test_a_late_slot_is_missed_once_however_many_victims_it_had() -> None:
     scene = Scene(configuration(policy(count=2)))
-    scene.observer.step()
+    scene.observe()
     assert scene.value("chaosd_slots_missed_total", policy="web") == 0
     scene.attempt(late=31)
     scene.attempt()
@@ -41,7 +41,7 @@ def test_a_late_slot_is_missed_once_however_many_victims_it_had() -> None:
 def test_the_pods_that_a_drain_still_has_to_evict() -> None:
     drain = policy("drain", target=TargetKind.NODE, action=Action.DRAIN)
     scene = Scene(configuration(policy(), drain))
-    scene.observer.step()
+    scene.observe()
     assert scene.value("chaosd_drain_pods_left", policy="drain") == 0
     scene.attempt()
     (intent,) = scene.context.open_intents().values()

@@ -7,9 +7,9 @@ from chaosd.config.model import BudgetMode
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.wording.account import tell_intent
-from chaosd.kill.events import build_events
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
+from chaosd.review.events import build_events
 from chaosd.sandbox.cluster import Cluster
 from tests.support import scenarios
 from tests.support.rollouts import PAY, add_rollout

@@ -27,8 +27,6 @@ def forget_healed_pods(context: Context) -> None:
         return
     healed = set()
     for workload, broken in last.ledger.broken.items():
-        if any(intent.owes_thaw or intent.unsettled for intent in context.open_intents().values()):
-            break  # these reads must not delay a call-off
         try:
             if not target.is_still_broken(workload.partition("/")[0], broken):
                 healed.add(broken)

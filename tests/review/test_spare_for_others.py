@@ -10,11 +10,11 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.config.model import Action, Policy, TargetKind
 from chaosd.daemon.explain import explain
 from chaosd.kill.survey import survey
-from chaosd.kill.track_record import TrackRecords
 from chaosd.ledger.rules import note_forgiven
 from chaosd.ledger.shown import Bystanders, Hurt, Shown
 from chaosd.measure.aftermath.bystanders import with_owners
 from chaosd.reasons import Code
+from chaosd.review.track_record import TrackRecords
 from chaosd.sandbox.cluster import Cluster
 from chaosd.schedule.times import Every
 from chaosd.victims.target import Scope

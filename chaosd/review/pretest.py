@@ -15,8 +15,8 @@ from msgspec.structs import replace
 from chaosd.config.model import Policy, TargetKind
 from chaosd.history.kinds import planned_kind
 from chaosd.kill.context import Context
-from chaosd.ledger.failing_checks import with_failure, without_failure
-from chaosd.ledger.ledger import Intent, Ledger
+from chaosd.ledger.failing_checks import with_failure
+from chaosd.ledger.ledger import Ledger
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.target import Candidate, Examined
 
@@ -41,14 +41,6 @@ def failing_check_reasons(ledger: Ledger, policy: Policy, workload: str, now: da
 def _reason(workload: str, why: str) -> Reason:
     detail = f"the check of {workload} fails without a kill ({why}), so it waits for up to a day"
     return Reason(Code.CHECK_FAILS, detail)
-
-
-def forget_failing_check(ledger: Ledger, intent: Intent) -> Ledger:
-    """Record that the policy is about to kill the workload after all."""
-    if intent.dry_run or intent.placebo or intent.workload not in ledger.failing_checks:
-        return ledger
-    left = without_failure(ledger.failing_checks, intent.workload, intent.policy)
-    return replace(ledger, failing_checks=left)
 
 
 class Pretest:

@@ -6,8 +6,9 @@ import msgspec
 import pytest
 
 from chaosd.config.model import Action
-from chaosd.kill.events import build_events, build_step_events
+from chaosd.kill.events import build_step_events
 from chaosd.ledger.ledger import Result, Step, StepAction, StepState, Verdict
+from chaosd.review.events import build_events
 from tests.outputs.scene import START
 from tests.outputs.statuses import drain, draining, eviction
 

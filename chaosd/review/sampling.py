@@ -2,19 +2,20 @@
 
 from collections.abc import Mapping
 
+from chaosd.actions import facts_of_policy
 from chaosd.config.model import Policy, TargetKind
 from chaosd.evidence.selection.dead_ends import hash_check_settings
 from chaosd.history.records import Kill
 from chaosd.kill.context import Context
-from chaosd.kill.measurement_plan import allows_measuring
+from chaosd.kill.measurement_plan import allows_measuring, why_turned_off
 from chaosd.ledger.ledger import Intent, Ledger
 from chaosd.ledger.rules import note_shown
 from chaosd.ledger.sampling import Sampling
-from chaosd.ledger.shown import Shown
+from chaosd.ledger.shown import CheckCause, ServiceCheck, Shown
 
 
 def describe_sampling(
-    policy: Policy, annotations: Mapping[str, str], *, has_started: bool
+    policy: Policy, workload: str, annotations: Mapping[str, str], *, has_started: bool
 ) -> Shown:
     """Build what a new intent says about its check. ``annotations`` are the workload's."""
     if has_started:
@@ -22,6 +23,10 @@ def describe_sampling(
         return Shown(sampling=Sampling.STARTED, check_settings=settings)
     if policy.dry_run or policy.target not in (TargetKind.POD, TargetKind.NODE):
         return Shown()
+    if facts_of_policy(policy).isolates and (switch := why_turned_off(policy, annotations)):
+        # Without requests an idle pod sends no packets, and would seem not to use the dependency.
+        why = f"{switch}, so chaosd sent no requests and did not watch the pod"
+        return Shown(checks={workload: ServiceCheck(why=why, cause=CheckCause.TURNED_OFF)})
     if not policy.shutdown_probe:
         return Shown(sampling=Sampling.OFF_IN_POLICY)
     if policy.target is TargetKind.NODE:

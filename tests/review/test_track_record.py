@@ -10,11 +10,11 @@ from chaosd.config.model import Action, Configuration
 from chaosd.evidence.selection.past_kills import summarize_for_sparing
 from chaosd.history.records import Piece
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.kill.track_record import QuestionRecords, TrackRecords
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Ledger, workload_hash
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.worker import Worker
+from chaosd.review.track_record import QuestionRecords, TrackRecords
 from chaosd.schedule.windows import Windows
 from chaosd.victims.draw import lowest
 from chaosd.victims.target import Candidate

@@ -3,7 +3,7 @@
 from chaosd.api_client.documents import history_documents
 from chaosd.history.records import Piece
 from chaosd.history.store import NAMES
-from chaosd.kill.history_cache import PieceCache
+from chaosd.review.history_cache import PieceCache
 from tests.history.kills import a_kill
 from tests.support.scenes.cluster_side import NAMESPACE, connection
 from tests.support.scenes.scene import Scene
