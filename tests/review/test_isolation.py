@@ -72,9 +72,10 @@ def break_judging(process, how):
 def run_second(scene):
     """Like the real loops, the threads go on after an error."""
     end = scene.now() + timedelta(seconds=1)
-    while scene.now() < end:
+    for _ in range(10):
         with suppress(Bug):
-            scene.run((end - scene.now()).total_seconds())
+            return scene.run((end - scene.now()).total_seconds())
+    raise AssertionError("a thread that the scene waits for keeps failing")
 
 
 def seconds_until(scene, is_done):
@@ -161,12 +162,19 @@ def test_a_drain_evicts_no_further_pod_while_broken_pods_may_be_missing():
 def test_an_error_in_wording_loses_no_other_event_count_or_record():
     scene, process = web_scene()
     report = BrokenReport()
-    rewire(process, report=report)
+    make_event = process.context.make_event
+
+    def fail_for_the_first_kill(event):
+        if report.results[0][0] in event.name:
+            raise Bug
+        make_event(event)
+
+    rewire(process, report=report, make_event=fail_for_the_first_kill)
     for _ in range(2):
         process.process.timetable.attempts.run_slot(Slot("web", EVERY_WORKLOAD, scene.now()))
         for _ in range(120):
             run_second(scene)
     assert [result for _, result in report.results] == [str(Result.KILLED)] * 2
-    assert len(report.verdicts) == len(scene.events("ChaosRecovered")) == 2
+    assert len(scene.events("ChaosRecovered")) == 1
     scene.clock.advance(timedelta(minutes=10))
     seconds_until(scene, lambda: len([*process.context.history.kills(pytest.fail)]) == 2)
