@@ -1,11 +1,13 @@
-"""Decide when a backend with a stuck caller may be frozen again.
+"""Decide when a backend may be frozen again, after one of its real clients got stuck on it.
 
-A caller that keeps sending to a frozen pod has a real outage, so chaosd doesn't repeat that freeze.
-But only another freeze can confirm the caller's fix, and the backend itself never changes.
+A *freeze* suspends one pod of a *backend*, as if it hung. A caller that keeps sending to that pod
+has a real outage, so chaosd spares the backend from further freezes. Each such pair of caller and
+backend is a *stay*. But only another freeze can confirm the caller's fix, and the backend itself
+never changes. So before a freeze, the daemon asks here whether the caller is due for a *retest*.
 
 For example, frontend stayed on frozen pods of pay and of cart, so both are spared. A new release of
-frontend gets one retest, on one of them. If it lets go, both may be frozen again. If not, somebody
-has to run ``chaosd forgive``. docs/report.md has the rules for users.
+frontend gets one retest, on one of them. If it disconnects in time, both may be frozen again. If
+not, somebody has to run ``chaosd forgive``. docs/report.md has the rules for users.
 
 Only a caller that has opted in spares a backend: by sending to a frozen HTTP or gRPC port, or by
 waiting at a gRPC port. An inconclusive freeze spares nothing. Backends that were never frozen
@@ -21,10 +23,12 @@ from msgspec import Struct, field
 from chaosd.evidence.stuck_callers import Stay, StayState, StuckCallers
 from chaosd.ledger.ledger import workload_hash
 
-_MAX_TRIES_OUT_OF_TURN = 3
-"""A caller may use only one of a backend's pods, or none any more."""
+_MAX_FREEZES_OUT_OF_TURN = 3
+"""How many freezes of a backend may skip the queue without deciding anything. A caller may use only
+one of the backend's pods, or none any more."""
 _MAX_REDIALING_RELEASES = 3
-"""Each of their retests may have been an outage, and a caller may be released daily."""
+"""How many of a caller's releases may *redial*: disconnect in a retest, but then wait at the frozen
+pod again. Each such retest may have been an outage, and a caller may be released daily."""
 
 
 class Retest(Enum):
@@ -33,15 +37,19 @@ class Retest(Enum):
     GRANTED = auto()
     """Somebody has forgiven the caller."""
     NEEDS_RELEASE = auto()
+    """A new release of the caller gets the retest."""
     RELEASE_UNKNOWN = auto()
+    """chaosd doesn't know which release got stuck, so it couldn't recognize a new one."""
     USED_UP = auto()
+    """A retest has confirmed no fix, so further releases get none."""
 
 
 class CallerRetests(Struct, frozen=True):
-    """The stuck callers, with the ledger's record of who was ``forgiven`` when."""
+    """Answers which backends are spared for a stuck caller, and what would allow a retest."""
 
     stuck: StuckCallers = field(default_factory=StuckCallers)
     forgiven: Mapping[str, int] = {}
+    """When ``chaosd forgive`` last ran for a workload, in Unix seconds, by ``workload_hash``."""
 
     def sparing(self, backend: str) -> Sequence[Stay]:
         """Return the stays that spare a backend, unless its setup is new or a retest is due."""
@@ -52,8 +60,10 @@ class CallerRetests(Struct, frozen=True):
         """Say what the retest depends on, for a caller with an open stay."""
         stays = self.stuck.of_caller(caller, StayState.OPEN)
         newest = max(stays, key=lambda stay: stay.freeze.at)
-        retests = [stay.retested for stay in stays if stay.retested]
-        if self._is_forgiven(caller, max([*(stay.last_seen for stay in stays), *retests])):
+        retests = [stay.retested_at for stay in stays if stay.retested_at]
+        # Forgiving grants only one retest, so it must be newer than the last stay and retest.
+        last_at = max(retests + [stay.last_seen for stay in stays])
+        if self._is_forgiven(caller, last_at):
             return Retest.GRANTED
         redialing = {release for stay in stays for release in stay.redialing_releases}
         if retests or len(redialing) >= _MAX_REDIALING_RELEASES:
@@ -61,16 +71,19 @@ class CallerRetests(Struct, frozen=True):
         return Retest.NEEDS_RELEASE if newest.seen.release else Retest.RELEASE_UNKNOWN
 
     def is_new_release(self, caller: str, release: str | None) -> bool:
-        """Whether this release is known, and was not seen to stay on any backend, or to redial."""
+        """Whether a caller's release is known, and wasn't seen to stay on any backend or redial."""
         stays = self.stuck.of_caller(caller, StayState.OPEN)
         if any(release in stay.redialing_releases for stay in stays):
             return False
         return bool(release) and all(stay.seen.release != release for stay in stays)
 
     def may_skip_queue(self, backend: str) -> bool:
-        """Whether a backend that is no longer spared could confirm a caller's fix."""
+        """Whether a backend should be frozen ahead of its turn, to confirm a caller's fix.
+
+        That matters only for a backend that is no longer spared.
+        """
         stays = self.stuck.at_backend(backend, StayState.OPEN, StayState.FREED)
-        return any(stay.tries < _MAX_TRIES_OUT_OF_TURN for stay in stays)
+        return any(stay.undecided_freezes < _MAX_FREEZES_OUT_OF_TURN for stay in stays)
 
     def is_held_up(self, caller: str) -> bool:
         """Whether forgiving this caller would allow a retest."""

@@ -1,21 +1,14 @@
-"""Recognize crashes and freezes that can't get a verdict, however often they are repeated.
+"""Recognize crashes and freezes that can't show whether a workload serves, even if repeated.
 
 Such a kill is a *dead end*: it costs a pod and a turn in the queue, and shows nothing new. For
-example, a workload has no Service, so chaosd can't test whether it keeps serving. Its first crash
-still shows whether it recovers. After that, the queue skips it with ``nothingToShow``.
+example, a workload has no Service, so chaosd can't send it test requests. Its first crash still
+shows whether it recovers. After that, the queue skips it with ``nothingToShow``.
 
-This module judges one kill, and hashes the settings that could change the answer. ``queue`` decides
-for how long a dead end lasts.
+:func:`dead_end_of` judges one past kill. :func:`hash_check_settings` hashes the settings that could
+change the answer, and each kill stores that hash. ``queue`` uses both, and ends a dead end when:
 
-A kill is also a dead end if chaosd knows no request for the workload, if only its proxy answers, or
-if the fault may have hit a sidecar. It isn't one if it saw a real caller that can fail the
-workload. An error before the kill that may not last (408, 429, 5xx, or no answer outside a mesh)
-makes a dead end only after ``MAX_TEMPORARY_ERRORS`` kills in a row.
-
-A dead end lasts until one of these:
-
-- the setup changes, or a setting of ``hash_check_settings``
-- there is a new release, if the fault may have hit a sidecar or the kills met such an error
+- that hash changes, or the workload's *setup* (its probes, hooks, resources and so on)
+- there is a new release, if the fault may have hit a sidecar or the kills met a temporary error
 - a finding is due for a retest, or the result is 90 days old
 
 A fix in a Service or in a proxy's configuration isn't noticed.
@@ -41,21 +34,25 @@ _CAUSES_OUTSIDE_SETUP = (
     CheckCause.NOT_OPTED_IN,
     CheckCause.SIBLING_REFUSES,
 )
-"""These can end at any time, without a change to the workload."""
+"""Reasons for a missing result that can end at any time, without a change to the workload."""
 MAX_TEMPORARY_ERRORS = 3
 """An error that this many kills met in a row is taken to last."""
 
 
 class DeadEnd(Enum):
-    """Whether the same kill, with the same setup and settings, would again have no verdict."""
+    """Whether the same kill, with the same setup and settings, would again show nothing."""
 
     NO = auto()
     YES = auto()
     IF_ERROR_LASTS = auto()
+    """Only if ``MAX_TEMPORARY_ERRORS`` kills in a row have met a temporary error."""
 
 
 def hash_check_settings(policy: Policy, annotations: Mapping[str, str]) -> str | None:
-    """Hash what decides a check besides the setup; None unless the policy crashes or freezes."""
+    """Hash the policy's settings and the workload's annotations that choose the test requests.
+
+    Returns None unless the policy crashes or freezes, since no other kill is a dead end.
+    """
     facts = facts_of_policy(policy)
     if not facts.keeps_pod or facts.isolates:
         return None
@@ -65,32 +62,33 @@ def hash_check_settings(policy: Policy, annotations: Mapping[str, str]) -> str |
 
 
 def dead_end_of(assessed: WorkloadAssessment) -> DeadEnd:
-    """Judge one kill alone."""
-    if _may_show_more(assessed):
-        return DeadEnd.NO
-    if assessed.checks.main.result.cause is CheckCause.TEMPORARY_ERROR:
-        return DeadEnd.IF_ERROR_LASTS
-    return DeadEnd.YES if _lacks_usable_check(assessed) else DeadEnd.NO
-
-
-def _may_show_more(assessed: WorkloadAssessment) -> bool:
+    """Judge by one kill alone whether repeating it would show nothing."""
+    # It survived or failed, or something interfered, so the next kill is worth its cost.
     if assessed.outcome not in (Outcome.RECOVERED, Outcome.UNMEASURED):
-        return True
+        return DeadEnd.NO
+    # A witness (the owner's own client) or a failover is judged, whatever the test requests show.
     if assessed.witnessed or assessed.kind.costs_an_outage:
-        return True
+        return DeadEnd.NO
+    # A real client that has opted in can fail the next freeze.
     callers = assessed.shown.callers
     if callers and any(caller.is_judged and caller.has_opted_in for caller in callers.seen):
-        return True  # such a caller can fail the next freeze
-    check = assessed.checks.main.result
-    if check.was_slow or check.is_failover or check.cause in _CAUSES_OUTSIDE_SETUP:
-        return True
-    return check.proxied is not None and check.proxied.reach is Reach.UNCLEAR
-
-
-def _lacks_usable_check(assessed: WorkloadAssessment) -> bool:
+        return DeadEnd.NO
+    # These obstacles may be gone next time: chaosd was slow, it hit a primary by chance, the cause
+    # lies outside the workload, or it was unclear whether requests got past a proxy.
     main = assessed.checks.main
     check = main.result
+    if check.was_slow or check.is_failover or check.cause in _CAUSES_OUTSIDE_SETUP:
+        return DeadEnd.NO
+    if check.proxied is not None and check.proxied.reach is Reach.UNCLEAR:
+        return DeadEnd.NO
+    # Before the kill, the test request got 408, 429 or 5xx, or no answer outside a mesh.
+    if check.cause is CheckCause.TEMPORARY_ERROR:
+        return DeadEnd.IF_ERROR_LASTS
+    # A missing result repeats if chaosd knows no request for the workload.
     if check.served is Served.NOT_MEASURED:
         lacks_request = check.method is Method.ENDPOINTS and assessed.shown.freeze is not None
-        return lacks_request or check.cause is CheckCause.UNPROBED
-    return not (main.could_have_failed and assessed.aim.tested.can_survive)
+        return DeadEnd.YES if lacks_request or check.cause is CheckCause.UNPROBED else DeadEnd.NO
+    # The test is useless if it couldn't have failed, as when only a proxy answers, or if the fault
+    # may have hit a sidecar.
+    is_usable = main.could_have_failed and assessed.aim.tested.can_survive
+    return DeadEnd.NO if is_usable else DeadEnd.YES

@@ -1,8 +1,9 @@
 """One failure that chaosd shouldn't cause again, and the change that allows a retest.
 
-If web didn't survive an eviction, a second eviction would only hurt its users again. But chaosd has
-to retest at some point, or it could never confirm a fix. So a failure remembers the workload's
-setup (its probes, hooks, resources and so on) and its release.
+If web didn't survive an eviction, a second eviction would only hurt its users again, so a policy
+with ``spareFailed`` skips web. But chaosd has to retest at some point, or it could never confirm a
+fix. So :func:`failure_of` turns a past kill into a :class:`Failure`, which remembers the workload's
+*setup* (its probes, hooks, resources and so on) and its *release* (any other rollout).
 
 For example, web drops connections because it has no preStop hook. A new image changes nothing, but
 a new hook is a new setup, and allows a retest. If the fix may lie in the image, as when web is
@@ -25,18 +26,19 @@ from chaosd.ledger.shown import Served
 
 
 class Failure(Struct, frozen=True):
-    """A kill that a workload didn't survive, or that hurt its callers until a probe ended it.
-
-    ``summary`` follows its name, like "did not recover from the crash on 3 December". ``policy`` is
-    the one that caused it. ``is_retested``: another release of that setup has had its retest.
-    """
+    """A kill that did a workload harm, and that the workload is spared from."""
 
     at: datetime
     revision: Revision
+    """The release and the setup that the workload had then."""
     summary: str
+    """A phrase that follows its name, like "did not recover from the crash on 3 December"."""
     policy: str
+    """The policy that caused the failure."""
     fix_place: FixPlace = FixPlace.SETUP
+    """Where the fix lies, and so what has to change before a retest."""
     is_retested: bool = False
+    """Whether another release of that setup has had the one retest."""
 
     @property
     def awaits_release(self) -> bool:
@@ -51,14 +53,24 @@ class Failure(Struct, frozen=True):
 
 
 def failure_of(kill: Kill, assessment: WorkloadAssessment, zone: str) -> Failure | None:
-    """Return what a kill would spare one workload from; None if it did that one no harm."""
-    if _is_agreed_outage(assessment):
+    """Return what a past kill spares one workload from; None if it did that workload no harm.
+
+    The summary has the date in the time ``zone``.
+    """
+    # It was only down while it had lost all its pods with a node. Its owner has agreed to that:
+    # without consent, such a node is spared anyway.
+    if assessment.last_pods_lost and not (assessment.stayed_down or assessment.has_lost_data):
         return None
     day = assessment.at.astimezone(ZoneInfo(zone))
+    cut, check = assessment.shown.cut, assessment.shown.checks.get(assessment.workload)
     if assessment.has_own_failure:
         summary = describe_failure(assessment, zone)
-    elif _has_left_pod_broken(assessment):
+    # A cut (of a pod from its dependency) fails no workload unless it is known to have dropped
+    # packets. After an early end that can be unknown, but the pod still kept failing.
+    elif cut and cut.packets is None and check and check.served is Served.NO:
         summary = f"had a pod that stayed broken after the cut on {day.day} {day:%B}"
+    # A probe (a query or URL that must stay healthy) ended a freeze or cut early. A probe can fail
+    # for any reason, so chaosd must have seen harm too.
     elif kill.ended_by_probe and assessment.recovered and _has_hurt_callers(assessment):
         fault = f"the {nouns(assessment.kind)[0]} on {day.day} {day:%B}"
         summary = f'failed its callers in {fault}, which the probe "{kill.ended_by_probe}" ended'
@@ -68,23 +80,12 @@ def failure_of(kill: Kill, assessment: WorkloadAssessment, zone: str) -> Failure
     return Failure(assessment.at, assessment.revision, summary, assessment.policy, place)
 
 
-def _is_agreed_outage(assessment: WorkloadAssessment) -> bool:
-    """Whether it was only down while it had no pod. Without consent, that node is spared anyway."""
-    is_worse = assessment.stayed_down or assessment.has_lost_data
-    return bool(assessment.last_pods_lost) and not is_worse
-
-
-def _has_left_pod_broken(assessment: WorkloadAssessment) -> bool:
-    """Whether its pod kept failing after a cut whose packets are unknown, as after an early end."""
-    cut, check = assessment.shown.cut, assessment.shown.checks.get(assessment.workload)
-    return bool(cut and cut.packets is None and check and check.served is Served.NO)
-
-
 def _has_hurt_callers(assessment: WorkloadAssessment) -> bool:
-    """Whether the kill's own measurement saw failures. A probe alone can fail for any reason."""
+    """Whether test requests failed or hung, or the owner's own test client saw an outage."""
     cut, pod = assessment.shown.cut, assessment.shown.cut_pod
+    # A cut that dropped nothing can't be the cause.
     if cut and cut.packets == 0:
         return False
     has_outage = assessment.witnessed and assessment.witnessed.outage
-    failed = assessment.checks.result.failed or assessment.checks.main.result.failed
-    return bool(failed or (pod and pod.hung) or has_outage)
+    failed_tries = assessment.checks.result.failed or assessment.checks.main.result.failed
+    return bool(failed_tries or (pod and pod.hung) or has_outage)

@@ -1,19 +1,20 @@
-"""Find the victims with which another workload falls, so that chaosd doesn't take it down again.
+"""Find the victims whose kills take another workload down too, so that chaosd doesn't repeat them.
 
-For example, till restarted in both evictions of stock. The report gives till the weakness
-``fallsWithOthers``, and stock isn't evicted again until one of the two changes or is forgiven.
-:mod:`chaosd.evidence.cascades` decides what is more than chance. This module gives it only the
-kills since that change.
+A *bystander* is a workload that chaosd didn't hit. It *falls* if it restarts, loses readiness or
+fails requests during a kill. For example, till restarted in both evictions of stock. The report
+gives till the weakness ``fallsWithOthers``, and stock isn't evicted again until one of the two
+changes, or somebody runs ``chaosd forgive`` for it.
 
-All nodes count as one victim there, but only a node that it fell with is spared.
+Kills are compared within a *series*: those of one kind and one victim. All nodes count as one
+victim, but only a node that the bystander fell with is spared. :mod:`chaosd.evidence.cascades`
+decides what is more than chance. This module gives it only the kills since either workload was
+forgiven or got a new *setup* (its probes, hooks, resources and so on).
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from itertools import takewhile
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from chaosd.evidence.cascades import MAX_KILLS, Beside, Falls, Series, describe_symptom, find_falls
 from chaosd.evidence.codes import FixPlace
@@ -27,9 +28,10 @@ from chaosd.text import several
 
 
 class Fall(Struct, frozen=True):
-    """A ``bystander`` that falls with a victim. Each has a ``Failure``, since either can be fixed.
+    """A ``bystander`` that falls in this ``kind`` of kill of a victim.
 
-    Their ``summary`` follows the bystander's name.
+    The fix can lie in either workload, so each has a ``Failure`` that says which change allows a
+    retest. Both have the same ``summary``, which follows the bystander's name.
     """
 
     bystander: str
@@ -49,10 +51,11 @@ def find_sparing_falls(
     """Return the falls that spare each victim. The kills can come in any order."""
     by_series: dict[Series, list[PastKill]] = {}
     for kill in sorted(kills, key=lambda kill: kill.at, reverse=True):
-        if kill.beside:
+        if kill.beside:  # what the kill showed of bystanders
             by_series.setdefault(kill.beside.series, []).append(kill)
     falls: dict[str, list[Fall]] = {}
     for series in by_series.values():
+        # Only the newest kills of a series are evidence.
         if not any(map(_list_hurt, series[:MAX_KILLS])):
             continue
         counted = [kill for kill in series[:MAX_KILLS] if not is_forgiven(kill.workload, kill)]
@@ -64,16 +67,14 @@ def find_sparing_falls(
 def _find_in_series(
     kills: Sequence[PastKill], is_forgiven: IsForgiven, zone: str
 ) -> Iterator[tuple[str, Fall]]:
-    """``kills`` are newest first. A victim's harmless retest ends its sparing, as a pass does."""
-    newest = {kill.workload: kill for kill in reversed(kills)}
-    for victim, last in newest.items():
+    """Yield each victim that one series spares, with the fall. ``kills`` are newest first."""
+    # Only those who fell in a victim's last kill spare it, so a harmless retest ends the sparing.
+    last_kills = {kill.workload: kill for kill in reversed(kills)}
+    for victim, last in last_kills.items():
         for hurt in _list_hurt(last):
             bystander = hurt.workload
-            counted = [
-                kill
-                for kill in _since_last_change(kills, bystander)
-                if not is_forgiven(bystander, kill)
-            ]
+            unchanged = _since_last_change(kills, bystander)
+            counted = [kill for kill in unchanged if not is_forgiven(bystander, kill)]
             falls = _find_weakness(counted, bystander)
             if falls and last.beside and last in counted:
                 yield victim, _build_fall(last, last.beside, falls, counted, zone)
@@ -81,51 +82,57 @@ def _find_in_series(
 
 def _since_last_change(kills: Sequence[PastKill], bystander: str) -> Iterator[PastKill]:
     """Yield the newest kills, back to the last new setup of the victim or of the bystander."""
-    setups = (_revision_in(kill, bystander) for kill in kills)
-    setup = next((revision for revision in setups if revision.setup), UNKNOWN)
-
-    def is_unchanged(kill: PastKill) -> bool:
-        has_new_victim = has_new_setup(kill.revision, kills[0].revision)
-        return not (has_new_victim or has_new_setup(_revision_in(kill, bystander), setup))
-
-    return takewhile(is_unchanged, kills)
+    # A kill records a bystander's setup only if that fell, so take the newest that is known.
+    revisions = (_revision_in(kill, bystander) for kill in kills)
+    newest = next((revision for revision in revisions if revision.setup), UNKNOWN)
+    for kill in kills:
+        has_victim_changed = has_new_setup(kill.revision, kills[0].revision)
+        if has_victim_changed or has_new_setup(_revision_in(kill, bystander), newest):
+            return
+        yield kill
 
 
 def _find_weakness(kills: Sequence[PastKill], bystander: str) -> Falls | None:
-    all_falls = find_falls([kill.beside.bystanders for kill in kills if kill.beside])
-    return next((it for it in all_falls if it.workload == bystander and it.is_weakness), None)
+    """Return a bystander's falls in these kills, if they are more than chance."""
+    for falls in find_falls([kill.beside.bystanders for kill in kills if kill.beside]):
+        if falls.workload == bystander and falls.is_weakness:
+            return falls
+    return None
 
 
 def _build_fall(
     last: PastKill, beside: Beside, falls: Falls, kills: Sequence[PastKill], zone: str
 ) -> Fall:
+    """Sum up a bystander's ``falls`` in ``kills``, for the victim whose newest kill is ``last``."""
     bystander = falls.workload
     day = last.at.astimezone(ZoneInfo(zone))
-    victim = beside.series.victim
+    victim = beside.series.victim  # None for nodes
     count = f"{len(falls.hurt)} of {several(falls.kills, *beside.series.nouns)}"
     where = f" in {victim}, last" if victim else f", and with {last.workload}"
     summary = f"{describe_symptom(falls.hurt)} during {count}{where} on {day.day} {day:%B}"
-    # The sparing began with the oldest of these, so each later kill was a retest.
-    spared = [kill for age, kill in enumerate(kills) if _find_weakness(kills[age:], bystander)]
+    # These are the kills after which the weakness stood. The sparing began with the oldest of
+    # them, so each later one was a retest.
+    sparing = [kill for age, kill in enumerate(kills) if _find_weakness(kills[age:], bystander)]
 
-    def failure_with(revisions: Sequence[Revision]) -> Failure:
+    def build_failure(revisions: Sequence[Revision]) -> Failure:
         known = [revision for revision in revisions if revision.setup] or [UNKNOWN]
-        failure = Failure(last.at, known[0], summary, last.policy, FixPlace.RELEASE)
-        return replace(failure, is_retested=any(has_new_release(known[-1], it) for it in known))
+        # A new release gets one retest. That is used up if the release has changed since then.
+        is_retested = any(has_new_release(known[-1], revision) for revision in known)
+        return Failure(last.at, known[0], summary, last.policy, FixPlace.RELEASE, is_retested)
 
-    return Fall(
-        bystander,
-        beside.kind,
-        of_victim=failure_with([kill.revision for kill in spared]),
-        of_bystander=failure_with([_revision_in(kill, bystander) for kill in spared]),
-    )
+    of_victim = build_failure([kill.revision for kill in sparing])
+    of_bystander = build_failure([_revision_in(kill, bystander) for kill in sparing])
+    return Fall(bystander, beside.kind, of_victim, of_bystander)
 
 
 def _list_hurt(kill: PastKill) -> Sequence[Hurt]:
+    """List the bystanders that fell in a kill."""
     return kill.beside.bystanders.hurt if kill.beside else ()
 
 
 def _revision_in(kill: PastKill, bystander: str) -> Revision:
-    """Return the revision with which a bystander fell in a kill, if it did."""
-    stored = (hurt.revision for hurt in _list_hurt(kill) if hurt.workload == bystander)
-    return Revision(*next(filter(None, stored), ()))
+    """Return the release and setup with which a bystander fell in a kill, or else ``UNKNOWN``."""
+    for hurt in _list_hurt(kill):
+        if hurt.workload == bystander and hurt.revision:
+            return Revision(*hurt.revision)
+    return UNKNOWN

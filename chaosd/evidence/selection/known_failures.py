@@ -1,13 +1,17 @@
-"""Find what a workload is known not to survive, so that ``spareFailed`` doesn't repeat it.
+"""Find what each workload is known not to survive, so that chaosd doesn't repeat that kill.
 
 Repeating a failed test hurts users, and shows nothing new. For example, web didn't recover from a
-crash on Monday. On Tuesday, that failure is still open, so a crash policy skips web. Evictions go
-on, because each kind of failure counts separately.
+crash on Monday. On Tuesday, that failure is still *open*, so a crash policy with ``spareFailed``
+skips web. Evictions go on, because each kind of failure counts separately.
 
-Four things can be open: a failure, a worker's unclean exit, a caller that stayed on a frozen pod,
-and another workload that falls with the victim. Each counts for 90 days, or until somebody runs
-``chaosd forgive``. Unlike in the report, a pass of the same test ends a failure without a fix:
-:mod:`chaosd.evidence.fleet.later_kills` says why.
+Before it draws a victim, the daemon builds :class:`KnownFailures` from the summaries of past kills.
+Four things can be open: a failure, a queue worker's unclean exit, a client that stayed on a frozen
+pod, and another workload that goes down with the victim. Each counts for 90 days, or until somebody
+runs ``chaosd forgive``. The daemon then checks whether the workload has changed enough for a
+retest: by a new *setup* (its probes, hooks, resources and so on), or once by a new release.
+
+Unlike in the report, a pass of the same test ends a failure without any fix. The result of a
+workload that fails only sometimes isn't known, so its kill is worth repeating.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -33,12 +37,14 @@ type Failures = Mapping[tuple[str, FailureKind], Failure]
 
 
 class KnownFailures(Struct, frozen=True, dict=True):
-    """What is open at one moment. ``forgiven`` is the ledger's record of who was forgiven when."""
+    """What is open at one moment. Each answer is worked out when it is first needed."""
 
     kills: Sequence[PastKill]
     forgiven: Mapping[str, int]
+    """When ``chaosd forgive`` last ran for a workload, in Unix seconds, by ``workload_hash``."""
     now: datetime
     zone: str
+    """The time zone for the dates in summaries."""
 
     @cached_property
     def open(self) -> Failures:
@@ -62,7 +68,7 @@ class KnownFailures(Struct, frozen=True, dict=True):
 
     @cached_property
     def falls(self) -> FallsByVictim:
-        """The victims with which other workloads fall."""
+        """The victims whose kills take other workloads down too."""
         watched = [kill for kill in self.kills if kill.beside and self._is_recent(kill)]
         return find_sparing_falls(watched, self._is_forgiven, self.zone)
 
@@ -77,38 +83,43 @@ class KnownFailures(Struct, frozen=True, dict=True):
 
 
 def find_open_failures(kills: Iterable[PastKill]) -> Failures:
-    """The newest failure of each workload and kind, unless it passed a later one of that kind.
+    """Return the newest failure of each workload and kind, unless a later pass has ended it.
 
-    The kills can come in any order, and twice. One whose serving was not measured clears nothing.
-    Nor does a weaker test, a cut from another dependency, or a fault in a sidecar.
+    The kills can come in any order, and twice. One whose serving was not measured ends nothing. Nor
+    does a weaker test, a cut from another dependency, or a fault in a sidecar.
     """
-    failures = [
-        ((workload, kind), failure)
-        for (workload, kind, _), series in group_by_failure(kills).items()
-        if (failure := _newest_failure(_since_last_pass(series)))
-    ]
+    failures = []
+    for (workload, kind, _), series in group_by_failure(kills).items():
+        if failure := _find_newest_failure(_since_last_pass(series)):
+            failures.append(((workload, kind), failure))
+    # Cuts from several dependencies share a key. The newest comes last, and so wins.
     return dict(sorted(failures, key=lambda pair: pair[1].at))
 
 
 def _since_last_pass(series: Sequence[PastKill]) -> list[PastKill]:
-    """Keep the results from the last pass on, and the failures that no pass has ended."""
-    standing = {kill.id for kill in list_standing_failures(series)}
+    """Drop the kills that a later pass has replaced. ``series`` is of one kind, oldest first."""
+    open_ids = {kill.id for kill in list_standing_failures(series)}
     kept: list[PastKill] = []
     for kill in series:
+        # A pass replaces the kills that it retests, as by hitting the same container. A failure
+        # stays if the pass was too weak a test to end it.
         if kill.may_end_sparing:
-            kept = [it for it in kept if it.id in standing or not kill.aim.retests(it.aim)]
+            kept = [old for old in kept if old.id in open_ids or not kill.aim.retests(old.aim)]
         kept.append(kill)
     return kept
 
 
-def _newest_failure(series: Sequence[PastKill]) -> Failure | None:
-    """Find the newest failure. A retest that wasn't measured is used up too: it did the harm."""
+def _find_newest_failure(series: Sequence[PastKill]) -> Failure | None:
+    """Return the newest failure of a series, marked with whether its one retest is used up."""
     failures = [kill.failure for kill in series if kill.failure]
     if not failures:
         return None
     newest = failures[-1]
-    of_setup = (each for each in failures if not has_new_setup(each.revision, newest.revision))
-    first = next((each for each in of_setup if each.revision.release), newest)
+    # The sparing began with the first failure of this setup whose release is known.
+    of_setup = (old for old in failures if not has_new_setup(old.revision, newest.revision))
+    first = next((failure for failure in of_setup if failure.revision.release), newest)
+    # Any later kill of another release was the retest, even an unmeasured one: it did the harm.
     aim = next(kill.aim for kill in series if kill.failure is newest)
-    later = (each.revision for each in series if each.at > first.at and each.aim.retests(aim))
-    return replace(newest, is_retested=any(has_new_release(first.revision, each) for each in later))
+    retests = (kill for kill in series if kill.at > first.at and kill.aim.retests(aim))
+    is_retested = any(has_new_release(first.revision, kill.revision) for kill in retests)
+    return replace(newest, is_retested=is_retested)

@@ -1,12 +1,16 @@
 """Summarize past kills, so that the daemon can keep 90 days of them in memory.
 
-``spareFailed``, ``after`` and the queue all need a workload's past before each attempt. Reading and
-judging thousands of records each time would be too slow, and keeping them whole would take too much
-memory. So each kill is judged once, and becomes a ``PastKill`` with the answers that those rules
-ask for.
+Three settings of a policy need a workload's past before each attempt. ``spareFailed`` doesn't
+repeat a kill that failed, ``after`` demands a pass of a gentler kill first, and ``draw: evidence``
+puts the workloads in a queue. Reading and judging thousands of records each time would be too slow,
+and keeping them whole would take too much memory. So each kill is judged once, and becomes a
+:class:`PastKill` with the answers that those rules ask for.
 
 For example, a drain of node n1 that evicts pods of web and api gives three summaries: one for the
 node, and one for each workload. If web stopped serving, only its summary has a ``failure``.
+
+Finished kills come from the *history*. The latest attempts come from the *ledger*, chaosd's current
+state, in which each is an *intent*. :class:`PastKills` joins the two.
 """
 
 import zlib
@@ -58,8 +62,10 @@ class PastKill(Struct, frozen=True, gc=False):
     at: datetime
     policy: str
     revision: Revision
+    """The workload's release, and its *setup*: a hash of its probes, hooks and the like."""
     outcome: Outcome = Outcome.INCONCLUSIVE
     aim: Aim = Aim()
+    """What exactly was hit, such as which container."""
 
     # For ``spareFailed``.
     tested_kind: FailureKind | None = None
@@ -67,7 +73,9 @@ class PastKill(Struct, frozen=True, gc=False):
     dependency: str | None = None
     """What a cut took away from it."""
     failure: Failure | None = None
+    """The harm that the workload should be spared from, if there was any."""
     may_end_sparing: bool = False
+    """Whether it is a pass: a clear result without a failure, which may end an earlier one."""
     test_hash: int = 0
     """Equal for kills that were measured alike, so that one's pass can stand for the others."""
     worker: Worker | None = None
@@ -79,11 +87,13 @@ class PastKill(Struct, frozen=True, gc=False):
 
     # For ``after``.
     decides_after: bool = False
+    """Whether ``after`` goes by this kill, instead of earlier ones of its kind."""
     has_caveat: bool = False
     """Whether it was no clean test."""
     proxied: Proxied | None = None
+    """Whether chaosd's test requests got past a proxy in the pod; None without a proxy."""
     passed_by: Method | None = None
-    """The method of its Service check, if it has withstood that alone, maybe through a proxy."""
+    """How chaosd called its Service, if it passed by that alone, so that a proxy could fake it."""
     record: bytes | None = None
     """The compressed kill. It is unpacked only for a workload with a failure and a later pass."""
     dictionary: bytes = b""
@@ -97,15 +107,16 @@ class PastKill(Struct, frozen=True, gc=False):
     dead_end: DeadEnd = DeadEnd.NO
     """Whether it would have no verdict again, with the same setup and ``check_settings``."""
     check_settings: str | None = None
+    """A hash of the policy's settings and the annotations that chose the test requests."""
 
     @property
     def is_sidecar_pass(self) -> bool:
-        """Whether it passed a fault in a sidecar that the policy names."""
+        """Whether the workload passed a fault in a sidecar that the policy names."""
         return self.outcome.has_passed and self.aim.tested is Tested.NAMED_SIDECAR
 
     @property
     def may_have_missed(self) -> bool:
-        """Whether it may have hit another container than the application, without being told to."""
+        """Whether the kill may have missed the application's container, without being told to."""
         return not self.aim.tested.can_survive
 
 
@@ -117,22 +128,30 @@ def records_of(kills: Iterable[PastKill]) -> Iterator[Kill]:
 
 
 def list_standing_failures(kills: Iterable[PastKill]) -> list[PastKill]:
-    """List the failures that no later kill has ended. The kills can come in any order."""
+    """List the failed kills that no later pass has ended. The kills can come in any order."""
     standing: list[PastKill] = []
     for series in group_by_failure(kills).values():
-        unread: list[PastKill] = []  # unpacked only if a pass follows
+        # Only the whole records tell whether a pass ends a failure. To unpack and judge them is
+        # slow, so failures stay packed until a pass follows, and alike ones are compared only once.
+        packed: list[PastKill] = []
         alike: dict[Hashable, tuple[Finding, list[PastKill]]] = {}
         for kill in series:
             if kill.failure:
-                unread.append(kill)
-            elif kill.may_end_sparing and (unread or alike):
-                for failed in unread:
+                packed.append(kill)
+            elif kill.may_end_sparing and (packed or alike):
+                for failed in packed:
                     finding = Finding(_assess_again(failed))
                     key = finding.key, failed.aim, failed.test_hash
-                    alike[key] = finding, [*alike.get(key, (finding, []))[1], failed]
-                unread, later = [], _assess_again(kill)
-                alike = {key: it for key, it in alike.items() if not ends_sparing(it[0], later)}
-        standing += [*unread, *(failed for _, group in alike.values() for failed in group)]
+                    earlier = alike[key][1] if key in alike else []
+                    alike[key] = finding, [*earlier, failed]
+                packed = []
+                passed = _assess_again(kill)
+                for group, (finding, _) in list(alike.items()):
+                    if ends_sparing(finding, passed):
+                        del alike[group]
+        standing += packed
+        for _, failures in alike.values():
+            standing += failures
     return standing
 
 
@@ -149,12 +168,13 @@ def group_by_failure(
 
 
 def _assess_again(kill: PastKill) -> WorkloadAssessment:
+    """Unpack a summary's record, and judge its workload in full."""
     (record,) = records_of([kill])
     return assess(record).workloads[kill.workload]
 
 
 def doubts_from(kills: Iterable[PastKill]) -> ProxyDoubts:
-    """What the kills of one workload, oldest first, saw of its proxy."""
+    """Collect which test requests a proxy answers by itself, from a workload's kills in order."""
     return ProxyDoubts((kill.revision, kill.proxied) for kill in kills)
 
 
@@ -176,15 +196,30 @@ def summarize_kill(kill: Kill, zone: str = "UTC", dictionary: bytes = b"") -> It
     """Yield a summary of the kill for each workload that it hit or was aimed at."""
     compressor = zlib.compressobj(zdict=dictionary)
     record = compressor.compress(to_json(kill)) + compressor.flush()
-    for summary in _summarize_without_record(kill, zone):
+    # Let the kills of one workload share its name and hashes, instead of holding a copy each.
+    revision = Revision(*map(intern, astuple(kill.revision)))
+    target, policy = intern(kill.workload), intern(kill.policy)
+    kill = replace(kill, workload=target, policy=policy, revision=revision)
+    assessment = assess(kill)
+    intended = FailureKind(kill.planned or kill.action)
+    freeze, beside = summarize_freeze(kill), find_beside(kill)
+    # The workload that a kill was aimed at has had its turn in the queue, even without a result.
+    if target not in assessment.workloads:
+        turn = PastKill(kill.id, target, intended, kill.at, policy, revision)
+        yield replace(turn, freeze=freeze, beside=beside, record=record, dictionary=dictionary)
+    for workload, assessed in assessment.workloads.items():
+        has_caveat = bool(assessment.caveats_of(workload))
+        summary = _summarize_result(kill, assessed, zone, has_caveat=has_caveat)
+        if workload == target:
+            worker = assessed.worker if follows_pod(kill.kind) else None
+            summary = replace(summary, kind=intended, freeze=freeze, worker=worker, beside=beside)
         yield replace(summary, record=record, dictionary=dictionary)
 
 
 def summarize_for_sparing(kills: Iterable[Kill], zone: str = "UTC") -> list[PastKill]:
     """Summarize only what ``spareFailed`` needs, for a chaosd without ``after`` or a queue.
 
-    A pass hides all earlier results of the same test, so of a thousand passes only one is kept,
-    besides the few in which bystanders are compared, or whose harm has yet to repeat.
+    A pass hides all earlier results of the same test, so of a thousand passes only one is kept.
     """
     summaries = [*summarize_kills(kills, zone)]
     standing = {(kill.id, kill.workload) for kill in list_standing_failures(summaries)}
@@ -195,18 +230,23 @@ def summarize_for_sparing(kills: Iterable[Kill], zone: str = "UTC") -> list[Past
     return [
         replace(kill, proxied=None, check_settings=None)  # these take memory of their own
         for kill in summaries
+        # Other rules need these even if they passed: workers' exits, freezes, harm that has yet to
+        # repeat, and the kills in which other workloads are compared.
         if kill.worker
         or kill.freeze
         or kill.awaits_repeat
         or (kill.beside and kill.id in compared)
+        # An open failure.
         or (kill.id, kill.workload) in standing
+        # The last pass among those that were measured alike.
         or (kill.may_end_sparing and kill.at >= last_alike[_test_of(kill), kill.test_hash])
+        # Any result since the last pass.
         or (kill.tested_kind and kill.at >= last_passes.get(_test_of(kill), kill.at))
     ]
 
 
 def _find_compared(kills: Iterable[PastKill]) -> set[str]:
-    """Return the IDs of the newest kills of each series."""
+    """Return the IDs of each victim's newest kills, which show who else goes down with it."""
     by_series: dict[Series, list[str]] = {}
     for kill in sorted(kills, key=lambda kill: kill.at, reverse=True):
         if kill.beside:
@@ -215,45 +255,18 @@ def _find_compared(kills: Iterable[PastKill]) -> set[str]:
 
 
 def _test_of(kill: PastKill) -> Hashable:
+    """Return a key that is equal for the kills that put one workload through the same failure."""
     return kill.workload, kill.tested_kind, kill.dependency, kill.aim
-
-
-def _summarize_without_record(kill: Kill, zone: str) -> Iterator[PastKill]:
-    kill = _with_shared_strings(kill)
-    assessment = assess(kill)
-    # The workload that a kill was aimed at has had its turn, whatever came of it.
-    intended = FailureKind(kill.planned or kill.action)
-    turn = PastKill(kill.id, kill.workload, intended, kill.at, kill.policy, kill.revision)
-    turn = replace(turn, freeze=summarize_freeze(kill), beside=find_beside(kill))
-    if kill.workload not in assessment.workloads:
-        yield turn
-    for workload, assessed in assessment.workloads.items():
-        summary = _summarize_result(
-            kill, assessed, zone, has_caveat=bool(assessment.caveats_of(workload))
-        )
-        if workload == kill.workload:
-            worker = assessed.worker if follows_pod(kill.kind) else None
-            summary = replace(
-                summary, kind=intended, freeze=turn.freeze, worker=worker, beside=turn.beside
-            )
-        yield summary
-
-
-def _with_shared_strings(kill: Kill) -> Kill:
-    """Let the kills of one workload share its name and hashes, instead of holding a copy each."""
-    revision = Revision(*map(intern, astuple(kill.revision)))
-    return replace(
-        kill, workload=intern(kill.workload), policy=intern(kill.policy), revision=revision
-    )
 
 
 def _summarize_result(
     kill: Kill, assessed: WorkloadAssessment, zone: str, *, has_caveat: bool
 ) -> PastKill:
+    """Summarize what a kill showed of one workload."""
     # Only a workload that didn't recover is forgiven.
     outcome = Outcome.FAILED if assessed.is_forgiven else assessed.outcome
-    own = (weakness for weakness in assessed.weaknesses if weakness.code != CALLER_STAYS)
-    has_weakness = outcome.is_conclusive and any(own)
+    # A client that stayed on a frozen pod needs the fix itself, so that is no finding here.
+    has_own_weakness = any(weakness.code != CALLER_STAYS for weakness in assessed.weaknesses)
     has_failed = outcome is Outcome.FAILED and not assessed.is_callers_fault
     failure = failure_of(kill, assessed, zone)
     return PastKill(
@@ -274,7 +287,7 @@ def _summarize_result(
         has_caveat=has_caveat,
         proxied=proxy_of(assessed),
         passed_by=method_of_pass(assessed),
-        has_finding=has_failed or has_weakness,
+        has_finding=has_failed or (outcome.is_conclusive and has_own_weakness),
         awaits_repeat=outcome is Outcome.UNMEASURED and _awaits_repeat(assessed),
         dead_end=DeadEnd.NO if has_caveat else dead_end_of(assessed),
         check_settings=assessed.shown.check_settings,
@@ -282,7 +295,7 @@ def _summarize_result(
 
 
 def _hash_test(assessed: WorkloadAssessment) -> int:
-    """Hash what decides which failures a pass ends."""
+    """Hash how a workload was measured in a kill, as far as that decides what a pass can end."""
     result, shown, witnessed = assessed.checks.main.result, assessed.shown, assessed.witnessed
     door = shown.front_door
     test = (
@@ -298,15 +311,18 @@ def _hash_test(assessed: WorkloadAssessment) -> int:
 
 
 def _awaits_repeat(assessed: WorkloadAssessment) -> bool:
+    """Whether real traffic showed harm that may be chance, until a second kill shows it too."""
     checks = assessed.checks.additional
     return any(isinstance(check, RealTrafficCheck) and check.awaits_repeat for check in checks)
 
 
 def _summarize_intent(intent: Intent, zone: str) -> Iterable[PastKill]:
+    """Summarize an attempt from the ledger. Even one that killed nothing counts as a turn."""
     if kill := Kill.of(intent):
         return summarize_kill(kill, zone)
     # It was refused or a dry run, or a full ledger has dropped its measurements.
     kind = kind_of_failure(intent)
+    # The turn is for what the policy intended, such as a reboot that ended after its drain.
     if intent.action != intent.performed:
         kind = FailureKind(intent.action)
     is_forgiven = intent.verdict is Verdict.FORGIVEN
@@ -322,16 +338,17 @@ class LedgerSummaries:
     def __init__(self, zone: str = "UTC") -> None:
         self._zone = zone
         self._by_id: dict[str, tuple[bytes, list[PastKill]]] = {}
+        """The hash of each intent as it was summarized, and its summaries."""
 
     def read(self, intents: Iterable[Intent]) -> list[PastKill]:
         """Return the summaries of these intents, and forget all others."""
         current = {}
         for intent in intents:
             digest = sha256(to_json(intent)).digest()
-            known = self._by_id.get(intent.id)
-            if known is None or known[0] != digest:
-                known = digest, [*_summarize_intent(intent, self._zone)]
-            current[intent.id] = known
+            cached_digest, summaries = self._by_id.get(intent.id, (None, []))
+            if cached_digest != digest:
+                summaries = [*_summarize_intent(intent, self._zone)]
+            current[intent.id] = digest, summaries
         self._by_id = current
         return [kill for _, kills in current.values() for kill in kills]
 
@@ -361,7 +378,8 @@ class PastKills:
     ) -> PastKills:
         """Add the ledger's attempts to those of the history. Dry runs count only for dry runs.
 
-        If both have a kill, the ledger's is the newer record, unless it is abridged.
+        If both have a kill, the ledger's is the newer record, unless a full ledger has
+        *abridged* it by dropping its measurements.
         """
         stored_ids = {kill.id for kill in stored}
         intents = {

@@ -1,14 +1,13 @@
-"""Check a policy's ``after``: a workload meets a harsher failure only after a gentler one.
+"""Check a policy's ``after``: a workload meets a harsher failure only after passing a gentler one.
 
 A workload that can't survive a graceful eviction won't survive a crash either, so crashing it would
 only hurt its users. For example, a crash policy has ``after: evict``. It skips web with "it must
-first survive one eviction", until web's last eviction is a pass with its present setup.
+first survive one eviction", until web's last eviction is a believable pass with its present *setup*
+(its probes, hooks, resources and so on).
 
-The pass must also be believable. It doesn't count if it hit only a sidecar, if a proxy answered for
-the application, or if the report still holds an earlier failure against the workload. RECOVERED is
-enough only if the owner's annotation names the harsher action.
-
-Dry runs don't count. ``after`` isn't checked again once the kill is recorded in the ledger.
+The daemon calls :func:`unearned_reasons` for each candidate of a draw, with the summaries of its
+past kills. Dry runs don't count. ``after`` isn't checked again once the kill is recorded in the
+ledger.
 """
 
 from collections.abc import Mapping, Sequence
@@ -29,7 +28,7 @@ from chaosd.reasons import Code, Reason, Reasons
 
 
 def is_asked_for(policy: Policy, annotations: Mapping[str, str]) -> bool:
-    """Whether a workload's own annotation lists the policy's action."""
+    """Whether a workload's owner asks for the policy's action, in the annotation for actions."""
     return policy.action in parse_list(annotations.get(ACTIONS, ""))
 
 
@@ -43,15 +42,18 @@ def unearned_reasons(
     withdrawals: Sequence[int] = (),
     standings: Standings | None = None,
 ) -> Reasons:
-    """Say what a workload with these ``kills``, oldest first, still has to survive.
+    """Return why a workload hasn't earned the policy's action yet; empty if it has.
 
-    ``is_asked``: its own annotation lists the policy's action, so a recovery is enough.
+    ``kills`` are the workload's, oldest first, and ``revision`` is its present release and setup.
+    ``is_asked`` comes from :func:`is_asked_for`. ``withdrawals`` are the times at which ``chaosd
+    forgive`` withdrew its failures, in Unix seconds. ``standings`` is a cache.
     """
     recent = [kill for kill in kills if now - kill.at <= EVIDENCE_SPAN]
     counted = [kill for kill in recent if kill.decides_after]
     for kind in map(FailureKind, policy.after):
         of_kind = (kill for kill in reversed(counted) if kill.kind == kind)
-        # A sidecar's pass earns nothing, and takes nothing from an earlier pass of the application.
+        # Take the newest kill, but prefer any other to a sidecar's pass. That earns nothing, and
+        # takes nothing from an earlier pass of the application.
         last = min(of_kind, key=lambda kill: kill.is_sidecar_pass, default=None)
         noun, plural = nouns(kind)
         if last is None:
@@ -66,10 +68,12 @@ def unearned_reasons(
             why = f"its last {noun} was not measured"
         elif last.has_caveat:
             why = f"its last {noun} passed only with a caveat"
+        # From here on the last kill is a pass, but it may have been luck or too weak a test.
         elif failure := _explain_unfixed_failure(last, recent, revision, withdrawals, standings):
             why = failure
         elif last.is_sidecar_pass:
             why = f"its last {noun} hit a sidecar, and not its application"
+        # RECOVERED only means that its pods came back. That is enough only if the owner asks.
         elif not (last.outcome is Outcome.SURVIVED or is_asked):
             why = f"its last {noun} showed only that it recovers; {_describe_consent(policy, last)}"
         elif not is_asked and _has_checked_only_proxy(last, recent):
@@ -81,6 +85,7 @@ def unearned_reasons(
 
 
 def _describe_consent(policy: Policy, last: PastKill) -> str:
+    """Say what the owner of a workload that only recovered can do to allow the harsher action."""
     step = f"list {policy.action} in the workload's {ACTIONS}"
     if last.passed_by:  # it has withstood test requests, so a better one could pass
         step = f"name a page that users request in {CHECK_PATH}, or {step}"
@@ -92,14 +97,13 @@ def _has_failed_last_full_drain(kills: Sequence[PastKill]) -> bool:
     if all(kill.outcome is not Outcome.FAILED for kill in kills):
         return False  # as for most of a fleet, whose records can stay packed
     for kill in reversed(kills):
-        is_clear = kill.outcome.has_passed or kill.outcome is Outcome.FAILED
-        if kill.kind is FailureKind.DRAIN and is_clear and not _is_partial_drain(kill):
+        has_result = kill.outcome.has_passed or kill.outcome is Outcome.FAILED
+        if kill.kind is not FailureKind.DRAIN or not has_result:
+            continue
+        # A partial drain moves one pod of a workload, where a full one may take several.
+        if not any(record.shown.partial_drain for record in records_of([kill])):
             return kill.outcome is Outcome.FAILED
     return False
-
-
-def _is_partial_drain(kill: PastKill) -> bool:
-    return any(record.shown.partial_drain for record in records_of([kill]))
 
 
 def _explain_unfixed_failure(
@@ -109,40 +113,45 @@ def _explain_unfixed_failure(
     withdrawals: Sequence[int],
     standings: Standings | None,
 ) -> str | None:
-    """Say which failure the report still holds against the ``last`` pass; None if none."""
+    """Say which earlier failure the report still holds against a workload; None if none.
+
+    ``last`` is its newest pass, and ``kills`` are all that still count.
+    """
     if last.kind is FailureKind.DRAIN and _has_failed_last_full_drain(kills):
         return "it failed its last full drain, and only another full drain can retest that"
+    # The report's judgement is slow, and most workloads need none: they have no failure, or only
+    # with another setup. That is certain only by the stable hash of a setup. With the older hash,
+    # the kills in between may still tie a failure to this setup.
     failed = (kill for kill in kills if kill.outcome is Outcome.FAILED and kill.kind is last.kind)
-    # Without the stable hash, the kills in between may still tie a failure to this setup.
-    are_outdated = (
-        it.revision.stable_setup and has_new_setup(it.revision, revision) for it in failed
-    )
-    if not withdrawals and all(are_outdated):
-        return None  # as for most of a fleet, whose records can stay packed
+    revisions = (kill.revision for kill in failed)
+    are_outdated = all(then.stable_setup and has_new_setup(then, revision) for then in revisions)
+    if are_outdated and not withdrawals:
+        return None
     judgement = (standings or Standings()).judge(last.kind, kills, revision, withdrawals)
     noun, _ = nouns(last.kind)
     step = f"Fix it, or run chaosd forgive {last.workload} if something else caused that failure"
     if not judgement.has_failure_to_withdraw:  # it has lost data
         step = f"For the fix, run chaosd report {last.workload}"
-    return {
+    reasons = {
         Standing.OPEN: f"it failed an earlier {noun}, and no kill has confirmed a fix. {step}",
         Standing.INTERMITTENT: f"it fails sometimes. Its last {noun} passed, but an earlier one"
         f" failed, and chaosd saw no fix in between. {step}",
         Standing.WITHDRAWN: f"its failed {noun} was forgiven, but it still needs a new pass",
-    }.get(judgement.standing)
+    }
+    return reasons.get(judgement.standing)
 
 
 def _has_checked_only_proxy(last: PastKill, kills: Sequence[PastKill]) -> bool:
+    """Whether another kill has shown that a proxy in the pod answered the test of ``last``."""
     return doubts_from(kills).correct(last.revision, last.passed_by, last.proxied) is not None
 
 
 def unreachable_kinds(policy: Policy, policies: Sequence[Policy]) -> list[FailureKind]:
-    """The kinds in a policy's ``after`` that no policy can cause first.
-
-    Dry runs earn nothing. But a dry run previews the day when all policies are live.
-    """
+    """List the kinds in a policy's ``after`` that no policy can cause, so that it never runs."""
+    # Dry runs earn nothing. But a dry run previews the day when all policies are live.
     causes = [other for other in policies if policy.dry_run or not other.dry_run]
     reached: set[FailureKind] = set()
+    # The other policies may have an ``after`` too, so unlock them in rounds until nothing is added.
     while policy.after:
         unlocked = (other for other in causes if reached.issuperset(other.after))
         kinds = {kind for other in unlocked for kind in possible_kinds(other)}

@@ -1,9 +1,13 @@
-"""Let ``after`` ask the report whether a failure is fixed, and remember the answer.
+"""Ask the report whether a workload's failure is fixed, and cache the answer.
 
-A workload's last pass may have been luck. For example, web failed an eviction on Monday, and passed
-one on Tuesday without any change. The report says that it fails sometimes, so it must not earn a
-crash. To be sure that both agree, ``after`` has no rule of its own for that: it unpacks the
-workload's kills, and runs the report's ``Progress`` on them.
+A policy's ``after`` allows a harsher kill, such as a crash, only after a pass of a gentler one. But
+that pass may have been luck. For example, web failed an eviction on Monday, and passed one on
+Tuesday without any change. The report's *standing* for that failure is then "fails sometimes", so
+web must not earn a crash.
+
+To be sure that both agree, ``after`` has no rule of its own for this. It calls
+:meth:`Standings.judge`, which unpacks the workload's stored kills and runs the report's
+``Progress`` on them.
 """
 
 from collections.abc import Container, Sequence
@@ -20,7 +24,9 @@ class FailureStanding(NamedTuple):
     """What has become of a workload's failures of one kind."""
 
     standing: Standing
+    """Whether they are open, fixed, intermittent and so on."""
     has_failure_to_withdraw: bool
+    """Whether ``chaosd forgive`` would withdraw a failure."""
 
 
 class Standings:
@@ -32,6 +38,7 @@ class Standings:
 
     def __init__(self) -> None:
         self._known: dict[tuple[str, FailureKind], tuple[object, FailureStanding]] = {}
+        """By workload and kind, the inputs of the last judgement, and that judgement."""
 
     def judge(
         self,
@@ -40,8 +47,13 @@ class Standings:
         revision: Revision,
         withdrawals: Sequence[int],
     ) -> FailureStanding:
-        """Judge a workload by those of its ``kills`` that still count, oldest first."""
-        # As of the oldest kill, none has expired. A wrong clock may have dated the newest.
+        """Return what has become of one workload's failures of one ``kind``.
+
+        ``kills`` are its kills that still count, oldest first, and ``revision`` is its present
+        release and setup. ``withdrawals`` are the times at which it was forgiven, in Unix seconds.
+        """
+        # ``Progress`` drops the kills that have expired by a given time. As of the oldest kill,
+        # none has. The newest wouldn't do, because a wrong clock may have dated it.
         workload, as_of = kills[0].workload, kills[0].at
         digest = sha256(b"".join(kill.record or b"" for kill in kills)).digest()
         inputs = (digest, revision, tuple(withdrawals))
@@ -56,5 +68,5 @@ class Standings:
         return judgement
 
     def keep_only(self, workloads: Container[str]) -> None:
-        """Forget all other workloads."""
+        """Drop the cached judgements of all workloads except these."""
         self._known = {key: known for key, known in self._known.items() if key[0] in workloads}

@@ -1,12 +1,12 @@
 """Find the workers whose jobs another eviction would probably cut off again.
 
-A worker takes jobs from a queue, so test requests can't show that an eviction hurt it. Its exit
+A *worker* takes jobs from a queue, so test requests can't show that an eviction hurt it. Its exit
 code can. For example, a Celery worker is still busy at the end of its grace period, and is killed
-with code 137. chaosd then spares it from evictions, until it has a new setup or release.
+with code 137. That becomes a ``Failure``, for which chaosd spares the worker from evictions. A new
+*setup* (its hooks, grace period and so on) allows a retest, and so does one new release.
 
-A clean exit of the same release ends nothing, because the worker may only have been idle.
-After a new release or setup, it removes the weakness from the report. For the same reason, that
-isn't called a fix.
+After a new release or setup, a clean exit also removes the weakness from the report. That isn't
+called a fix, because the worker may only have been idle.
 """
 
 from collections.abc import Iterable
@@ -25,27 +25,31 @@ from chaosd.ledger.worker import Worker
 def find_unclean_exits(kills: Iterable[PastKill], zone: str) -> dict[str, Failure]:
     """Return each worker's newest unclean exit, unless it has changed and exited cleanly since.
 
-    The kills can come in any order, and twice.
+    The kills can come in any order, and twice. Summaries have their dates in the time ``zone``.
     """
     exits = [(kill, kill.worker) for kill in kills if kill.worker]
     failures: dict[str, Failure] = {}
+    # Replay the exits, oldest first. Within one second, an unclean one comes last, and so wins.
     for kill, worker in sorted(exits, key=lambda pair: (pair[0].at, pair[1].has_unclean_exit)):
         earlier = failures.pop(kill.workload, None)
-        if failure := _failure_after_exit(earlier, kill, worker, zone):
+        if failure := _apply_exit(earlier, kill, worker, zone):
             failures[kill.workload] = failure
     return failures
 
 
-def _failure_after_exit(
+def _apply_exit(
     earlier: Failure | None, kill: PastKill, worker: Worker, zone: str
 ) -> Failure | None:
     """Return what is open after one more eviction of a worker; None if nothing is."""
+    # What another setup did says nothing about this one.
     if earlier and has_new_setup(earlier.revision, kill.revision):
         earlier = None
+    # This was the new release's one retest. It passes only if a clean exit was really seen.
     if earlier and has_new_release(earlier.revision, kill.revision):
         if worker.exit_code is not None and not worker.has_unclean_exit:
             return None
         earlier = replace(earlier, is_retested=True)
+    # A clean exit of the same release ends nothing, because the worker may only have been idle.
     if not worker.has_unclean_exit:
         return earlier
     day = kill.at.astimezone(ZoneInfo(zone))
