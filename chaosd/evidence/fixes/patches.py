@@ -1,8 +1,15 @@
 """Writes the YAML of suggested fixes, so that an owner can paste it into a manifest.
 
-It also compares and shortens them for the report. For example, 12 services need the same preStop
-sleep, each in a container of another name. The report then prints one patch, with ``CONTAINER`` in
-place of the name. A fix that has no safe patch is a sentence.
+A kill stores each fix as text, called its *remedy*. That is a patch of the workload's ``spec`` in
+several lines of YAML or, if no patch is safe, a sentence. This module has three jobs:
+
+- It writes patches for the code that finds a weakness: :func:`write_patch`, :func:`with_note`.
+- It merges them for the report: :func:`common_remedy`. For example, 12 services need the same
+  preStop sleep, each in a container of another name. The report then prints one patch, with
+  ``CONTAINER`` in place of the name.
+- It shortens them for tables and metrics: :func:`patch_settings`.
+
+The last two work on the text, and expect the layout that the first one writes.
 """
 
 import json
@@ -18,20 +25,23 @@ from chaosd.text import wrap
 
 ANY_CONTAINER = "CONTAINER"
 """Stands for names that differ. No container can have it, so such a patch can't add one."""
-_CONTAINER = re.compile(r"(?<=- name: ).*")
+_CONTAINER_NAME = re.compile(r"(?<=- name: ).*")
 _SERVICE_HOST = re.compile(r'(?<=name: Host, value: ")[a-z0-9-]+\.[a-z0-9-]+\.svc(?=")')
+"""Finds the Service's name in the Host header of a suggested probe."""
 _ANY_SERVICE = "SERVICE.NAMESPACE.svc"
 _NAME_SERVICE = "Replace SERVICE and NAMESPACE, or the server may refuse the probe."
-"""Unlike ``CONTAINER``, the API server accepts this placeholder."""
+"""This placeholder needs a warning, because the API server accepts it, unlike ``CONTAINER``."""
 _MANIFEST_PATH = ("spec:", "template:")
 _PLAIN_TEXT = re.compile(r"(?!(?i:y|n|yes|no|on|off|true|false|null)$)[A-Za-z][A-Za-z0-9-]*")
 """What YAML reads as text without quotes. A container can be named ``no`` or ``123``."""
 _BLOCK_LEVELS = 5
 """Down to the fields of a container's probe or lifecycle, each key has its own line."""
 _MAX_LEVELS = 10
+"""How many levels of nested YAML are joined into one line, which bounds the recursion."""
 _COMMENT_WIDTH = 70
 _SETTING_WIDTH = 74
 PATCHABLE_KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet")
+"""The workloads in which ``kubectl patch`` can change one container and keep the others."""
 
 
 def write_patch(spec: Settings) -> str:
@@ -45,6 +55,7 @@ def write_container_patch(name: str, settings: Settings) -> str:
 
 
 def _write_block(settings: Settings, levels: int) -> Iterator[str]:
+    """Yield the lines of YAML for some settings. Below ``levels`` levels, they are inline."""
     for key, value in settings.items():
         if levels and isinstance(value, Mapping):
             yield f"{key}:"
@@ -60,6 +71,7 @@ def _write_block(settings: Settings, levels: int) -> Iterator[str]:
 
 
 def _write_inline(value: object) -> str:
+    """Write a value as YAML on one line, such as ``{sleep: {seconds: 5}}``."""
     if isinstance(value, Mapping):
         fields = (f"{key}: {_write_inline(field)}" for key, field in value.items())
         return f"{{{', '.join(fields)}}}"
@@ -78,44 +90,48 @@ def with_note(remedy: str, *sentences: str | None) -> str:
 
 
 def for_kind_of(weakness: Weakness, workload: str) -> Weakness:
-    """Say how to apply a patch of the pod template, if ``workload`` is a custom resource.
-
-    Those take only JSON merge patches, which would replace the list of containers.
-    """
+    """Add a note to a patch of the pod template, if ``workload`` is a custom resource."""
     kind = workload.partition("/")[2].partition("/")[0]
     if kind in PATCHABLE_KINDS or "  template:\n" not in weakness.remedy:
         return weakness
+    # A custom resource takes only JSON merge patches, which would replace the list of containers.
     note = "Edit the pod template by hand: kubectl patch can't merge this."
     return replace(weakness, remedy=with_note(weakness.remedy, note))
 
 
 def is_patch(remedy: str | None) -> bool:
-    """Whether a fix is lines for a manifest. A sentence has only one."""
+    """Whether a fix is YAML for a manifest, which has several lines, and not a sentence."""
     return "\n" in (remedy or "")
 
 
 def for_any_container(remedy: str | None) -> str:
     """Return a fix without the names of its containers, and of the Service in a probe's Host."""
-    return _CONTAINER.sub(ANY_CONTAINER, _SERVICE_HOST.sub(_ANY_SERVICE, remedy or ""))
+    return _CONTAINER_NAME.sub(ANY_CONTAINER, _SERVICE_HOST.sub(_ANY_SERVICE, remedy or ""))
 
 
 def common_remedy(remedies: Iterable[str | None]) -> str | None:
-    """The fix that all have, if they differ only in their Service and one container's name."""
+    """Merge the fixes of several workloads into one with placeholders; None if none fits all.
+
+    They may differ only in their Service, and in the name of one container.
+    """
     distinct = {remedy or "" for remedy in remedies}
     if len(set(map(for_any_container, distinct))) != 1:
         return None
-    if len({host for remedy in distinct for host in _SERVICE_HOST.findall(remedy)}) > 1:
+    hosts = {host for remedy in distinct for host in _SERVICE_HOST.findall(remedy)}
+    if len(hosts) > 1:
         general = (_SERVICE_HOST.sub(_ANY_SERVICE, remedy) for remedy in distinct)
         distinct = {with_note(remedy, _NAME_SERVICE) for remedy in general}
-    by_position = zip(*map(_CONTAINER.findall, distinct), strict=True)
-    common = [names[0] if len(set(names)) == 1 else ANY_CONTAINER for names in by_position]
-    if common.count(ANY_CONTAINER) > 1:
+    # The fixes have the same shape, so compare their first container names, then their second...
+    by_position = zip(*map(_CONTAINER_NAME.findall, distinct), strict=True)
+    common_names = [names[0] if len(set(names)) == 1 else ANY_CONTAINER for names in by_position]
+    # One placeholder can't stand for two containers.
+    if common_names.count(ANY_CONTAINER) > 1:
         return None
-    return _CONTAINER.sub(lambda _: common.pop(0), distinct.pop()) or None
+    return _CONTAINER_NAME.sub(lambda _: common_names.pop(0), distinct.pop()) or None
 
 
 def without_path(patch: str) -> list[str]:
-    """Return the lines of a patch without the path to the pod, and then its comments."""
+    """Return the lines of a patch without ``spec:`` and ``template:``, and then its comments."""
     lines = [line for line in patch.split("\n") if line.strip() not in ("", *_MANIFEST_PATH)]
     keys = dedent("\n".join(line for line in lines if not line.startswith("#")))
     return [*filter(None, keys.split("\n")), *(line for line in lines if line.startswith("#"))]
@@ -152,6 +168,7 @@ def join_settings(settings: Iterable[str]) -> str:
 
 def _join_blocks(lines: list[str], levels: int = _MAX_LEVELS) -> Iterator[str]:
     """Put each key or list entry on one line, with all that is nested in it."""
+    # A block is a line with the more deeply indented lines that follow it.
     blocks: list[list[str]] = []
     for line in lines:
         if blocks and levels and _depth(line) > _depth(blocks[-1][0]):
@@ -159,20 +176,22 @@ def _join_blocks(lines: list[str], levels: int = _MAX_LEVELS) -> Iterator[str]:
         else:
             blocks.append([line])
     for head, *nested in blocks:
-        if levels and _is_entry(head):
+        # Without its dash, the first field of a list entry lines up with the others.
+        if levels and _is_list_entry(head):
             fields = _join_blocks([head.replace("-", " ", 1), *nested], levels - 1)
             yield f"{{{', '.join(fields)}}}"
         elif nested:
-            opening, closing = "[]" if _is_entry(nested[0]) else "{}"
-            yield f"{head.strip()} {opening}{', '.join(_join_blocks(nested, levels - 1))}{closing}"
+            opening, closing = "[]" if _is_list_entry(nested[0]) else "{}"
+            inner = ", ".join(_join_blocks(nested, levels - 1))
+            yield f"{head.strip()} {opening}{inner}{closing}"
         else:
             yield head.strip()
 
 
-def _is_entry(line: str) -> bool:
+def _is_list_entry(line: str) -> bool:
     return line.lstrip().startswith("- ")
 
 
 def _depth(line: str) -> int:
     """Return a line's indentation. A list's dash adds one: it may stand right below its key."""
-    return len(line) - len(line.lstrip()) + _is_entry(line)
+    return len(line) - len(line.lstrip()) + _is_list_entry(line)

@@ -1,7 +1,11 @@
-"""What all rows of one timeline need to know: the kill, and why a measurement may be missing.
+"""What all rows of a kill's timeline need to know: the kill, and why a measurement may be missing.
 
-An empty row would look like "nothing failed". So each gap gets a reason, such as "there is no
-result yet" while chaosd is still measuring.
+The kill's web page builds one :class:`TimelineContext`, and passes it to the code that makes each
+row. The times come from *samples*: the test requests and reads that chaosd made during the kill.
+They are stored in ``kill.shown.moments``.
+
+Without samples, an empty row would look like "nothing failed". So each gap gets a reason, such as
+"there is no result yet" while chaosd is still measuring.
 """
 
 from msgspec import Struct
@@ -16,18 +20,17 @@ NOT_RECORDED = "the record has no times, because it is from an earlier release o
 
 
 class TimelineContext(Struct, frozen=True):
-    """The kill that a timeline shows, and the state of its measurements.
-
-    ``is_measuring``: results may still come. A witness decides for ``only_reported``.
-    """
+    """The kill that a timeline shows, and the state of its measurements."""
 
     kill: Kill
     is_measuring: bool
+    """Whether results may still come."""
     only_reported: frozenset[str]
+    """The workloads whose witness (the owner's own test client) decides, and not chaosd's check."""
 
     @property
     def hit(self) -> float | None:
-        """When the victim was hit; None if that was not recorded."""
+        """When the victim was hit, in seconds since the kill began; None if that is unknown."""
         sampled = self.kill.shown.moments.get(self.kill.workload, Moments()).hit
         if sampled is None and self.kill.times:
             return self.kill.times.hit
@@ -48,9 +51,10 @@ class TimelineContext(Struct, frozen=True):
         return Unmeasured(what, self.why_unsampled())
 
     def why_unsampled(self) -> str:
-        """Why the kill has no samples."""
+        """Say in a clause why the kill's record has no times from samples."""
         if self.kill.times is None:
             return NOT_RECORDED
+        # The check of the Service has a result. If it sent nothing, it has stored the reason.
         if self.kill.shown.has_service_check:
             checks = (self.kill.shown.outage, *judge_figures(self.kill).checks.values())
             why = next((check.why for check in checks if check and not check.tries), None)
@@ -60,8 +64,6 @@ class TimelineContext(Struct, frozen=True):
         return explain_missing_check(self.kill.kind, self.kill.shown).why
 
     def failure_tone(self, workload: str) -> Tone:
-        """Return the tone for a workload's failed check.
-
-        A check that failed is no fault where a witness decides.
-        """
+        """Return the tone (the color) for a row that shows a workload's failed check."""
+        # A check that failed is no fault where a witness decides.
         return Tone.NEUTRAL if workload in self.only_reported else Tone.BAD

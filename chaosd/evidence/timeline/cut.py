@@ -1,7 +1,12 @@
-"""Draws the timeline of a cut, to show whether the pod came back once its dependency did.
+"""Builds the timeline rows of a cut, to show whether the pod came back once its dependency did.
 
-For example: "Failed or hung test requests" from 1 s to 31 s, "Cut ended" at about 30 s, and "Pod
-recovered" by 32 s.
+A *cut* blocks one pod's traffic to a dependency, such as its database, for a while. The pod may
+fail meanwhile, but must work again soon afterwards. :func:`cut_entries` turns the kill's stored
+times into rows for its web page. For example: "Failed or hung test requests" from 1 s to 31 s, "Cut
+ended" at about 30 s, and "Pod recovered" by 32 s.
+
+What wasn't measured becomes an ``Unmeasured`` entry with the reason. Times are seconds since the
+kill began.
 """
 
 from collections.abc import Iterator
@@ -28,15 +33,25 @@ from chaosd.text import as_sentence, several
 
 
 def cut_entries(context: TimelineContext, cut: CutOff, check: ServiceCheck) -> Iterator[Entry]:
-    """Yield what the pod did, when the cut ended, and when the pod was well again."""
+    """Yield what the pod did, when the cut ended, and when the pod worked again.
+
+    ``check`` has already judged whether the pod recovered in time.
+    """
     kill = context.kill
     pod = kill.shown.cut_pod
     if pod is None:
         yield Unmeasured("what the pod did", context.why_unsampled())
     else:
-        yield _requests(kill, pod)
-        yield from _pod_rows(pod)
+        yield _build_requests_entry(kill, pod)
+        if pod.unready:
+            marks = (Mark(Shape.WAITING, *pod.unready),)
+            yield Row("unready", "Not Ready", time_span(*pod.unready), marks)
+        else:
+            yield Row("unready", "Not Ready", "never")
+        if pod.restarted_at is not None:
+            yield seen_row("restarted", "Restarted", pod.restarted_at, Tone.OPEN)
     ended = kill.times.undone if kill.times else None
+    # The recovery counts from the end of the cut, so it can't be drawn either.
     if ended is None:
         yield Unmeasured("the end of the cut", "it has not been recorded")
         return
@@ -44,10 +59,11 @@ def cut_entries(context: TimelineContext, cut: CutOff, check: ServiceCheck) -> I
     marks = (Mark(Shape.SIGNAL, ended, ended),)
     yield Row("cutEnded", "Cut ended", f"about {whole_seconds(ended)}", marks, note=note)
     if pod is not None:
-        yield _well_again(check, pod, ended)
+        yield _build_recovery_entry(check, pod, ended)
 
 
-def _requests(kill: Kill, pod: CutPod) -> Entry:
+def _build_requests_entry(kill: Kill, pod: CutPod) -> Entry:
+    """Show when chaosd's test requests to the pod failed or hung."""
     moments = kill.shown.moments.get(kill.workload)
     if not pod.requests:
         return Unmeasured("requests", "no path from chaosd.io/check-path was requested")
@@ -58,22 +74,14 @@ def _requests(kill: Kill, pod: CutPod) -> Entry:
         when = time_span(max(0.0, marks[0].start), marks[-1].end)
     if moments and moments.tried is not None:
         marks.insert(0, Mark(Shape.WATCHED, 0.0, moments.tried))
+    # Requests may fail during a cut, so this row is never red. But they shouldn't hang.
     tone = Tone.OPEN if pod.hung else Tone.NEUTRAL
     note = as_sentence(describe_requests(pod))
     return Row("requests", "Failed or hung test requests", when, tuple(marks), tone, note)
 
 
-def _pod_rows(pod: CutPod) -> Iterator[Row]:
-    if pod.unready:
-        marks = (Mark(Shape.WAITING, *pod.unready),)
-        yield Row("unready", "Not Ready", time_span(*pod.unready), marks)
-    else:
-        yield Row("unready", "Not Ready", "never")
-    if pod.restarted_at is not None:
-        yield seen_row("restarted", "Restarted", pod.restarted_at, Tone.OPEN)
-
-
-def _well_again(check: ServiceCheck, pod: CutPod, ended: float) -> Entry:
+def _build_recovery_entry(check: ServiceCheck, pod: CutPod, cut_ended: float) -> Entry:
+    """Show when the pod worked again, or else the deadline (``well_by``) that it missed."""
     if check.served is Served.NO:
         limit = (Mark(Shape.LIMIT, pod.well_by, pod.well_by),)
         when = f"not {by_time(pod.well_by)}"
@@ -82,7 +90,7 @@ def _well_again(check: ServiceCheck, pod: CutPod, ended: float) -> Entry:
         return Unmeasured("whether it recovers from a cut", check.why)
     if pod.well_after is None:
         return Unmeasured("how soon it recovered", "chaosd could not read the pod for a while")
-    at = ended + pod.well_after
+    at = cut_ended + pod.well_after
     note = f"That is {in_seconds(pod.well_after)} after the cut ended."
     return Row("well", "Pod recovered", by_time(at), point(at), Tone.GOOD, note)
 
