@@ -1,8 +1,10 @@
 """Tells an owner before any kill whether it could end in SURVIVED, so that no kill is wasted.
 
-``chaosd explain`` makes up a kill in which nothing goes wrong, and judges it by the rules of real
-kills. For example, a database without a witness (its owner's test client) is "at best recovered",
-and the advice is to run one.
+A workload only gets SURVIVED if chaosd can test what its users get. Otherwise the best result is
+RECOVERED (its pods came back) or NOT MEASURED. To find out which, ``chaosd explain`` makes up the
+figures of a kill in which nothing goes wrong, and this module judges them by the rules of real
+kills. For example, a database without a *witness* (its owner's own test client) is "at best
+recovered", and the advice is to run one.
 """
 
 from datetime import datetime
@@ -22,28 +24,28 @@ from chaosd.history.records import Kill
 from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Verdict
-from chaosd.ledger.shown import CheckCause, DoorResult, Failover, Shown
+from chaosd.ledger.shown import CheckCause, Failover, Shown
 from chaosd.ledger.witnessed import Counters, Witnessed
 from chaosd.text import as_sentence
 
 
 class BestResult(Struct, frozen=True, rename="camel"):
-    """The ``outcome`` of a kill if nothing goes wrong; None if chaosd could not find out.
-
-    ``advice`` has the one step that would show more, or why there would be no measurement.
-    ``load_balancer`` says how that would be checked, or why not; None if chaosd knows of none.
-    ``step`` is the next step alone. ``doubt`` says why chaosd may be unable to reach the workload.
-    """
+    """The best that one kind of kill could show of one workload. Its fields appear in JSON."""
 
     outcome: Outcome | None
+    """The outcome if nothing goes wrong; None if chaosd could not find out."""
     advice: str | None = None
+    """Sentences with the one step that would show more, or why nothing would be measured."""
     load_balancer: str | None = None
+    """How the workload's load balancer would be checked, or why not; None if none is known."""
     real_callers: str | None = None
-    """What a freeze asks of real callers; None if it judges no callers."""
+    """What a freeze asks of the workload's real clients; None if it judges none."""
     step: str | None = None
+    """The owner's next step alone, as a clause."""
     doubt: str | None = None
+    """Why chaosd may be unable to reach the workload."""
     command: str | None = None
-    """Takes the next ``step``, if one command can."""
+    """The shell command that takes the ``step``, if one can."""
 
     @property
     def text(self) -> str:
@@ -62,8 +64,15 @@ def judge_best_case(
     *,
     keeps_data: bool,
 ) -> BestResult:
-    """Judge flawless measurements. A new leader comes at once, and a witness loses nothing."""
+    """Judge a made-up kill of a workload in which nothing goes wrong.
+
+    ``shown`` has the figures that chaosd's test requests would give at best. ``witness`` is a
+    reading of the workload's witness, if it has one.
+    """
+    # If the kill hits a leader, a new one comes at once.
     shown = replace(shown, failover=Failover(seconds=0))
+    # The witness loses nothing, but it can only vouch for what it has metrics for: lost writes
+    # (``lost``), and replicas that have caught up (``safe``).
     if witness:
         has_safe = witness.safe is not None
         witnessed = Witnessed(
@@ -89,8 +98,13 @@ def judge_best_case(
         with_data=(workload,) if keeps_data else (),
     )
     assessment = assess(kill).workloads[workload]
-    callers = _describe_callers(shown.callers) if not kind.costs_an_outage else None
-    door = _describe_door(shown.front_door) if shown.front_door else None
+    # Callers aren't judged in a kill that must cost an outage, such as that of a leader.
+    callers = None if kind.costs_an_outage else _describe_callers(shown.callers)
+    balancer = None
+    if door := shown.front_door:
+        balancer = f"checked through {door.route}"
+        if door.why:
+            balancer = f"not checked, because {door.why}"
     if assessment.outcome is Outcome.UNMEASURED:
         why = explain_unmeasured(assessment.measurement)
         advice = as_sentence(why)
@@ -98,20 +112,19 @@ def judge_best_case(
         step = CombinedWording(assessment.checks).step_to_measure or Step.FIX_CAUSE.text(why=why)
         if assessment.checks.main.result.cause is CheckCause.NETWORK_POLICY:
             advice += f" To check callers, {step}."
-        return BestResult(assessment.outcome, advice, door, callers, step)
+        return BestResult(assessment.outcome, advice, balancer, callers, step)
+    # The blind spots are what the kill wouldn't test, most important first. Advise on the first
+    # that the owner can do something about.
     spots = assessment.coverage.blind_spots
     first = next((spot for spot in spots if spot.step), None)
-    best = BestResult(assessment.outcome, next_step(spots), door, callers)
+    best = BestResult(assessment.outcome, next_step(spots), balancer, callers)
     return replace(best, step=first.step, command=first.command) if first else best
 
 
 def _describe_callers(callers: RealCallers | None) -> str | None:
+    """Say what a freeze would ask of the frozen pod's real clients; None if it judges none."""
     if callers is None or not callers.is_judged:
         return None
     if callers.why:
         return "not checked"  # the advice says what to do
     return f"gRPC channels that use the frozen pod must let go of it within {callers.limit:g} s"
-
-
-def _describe_door(door: DoorResult) -> str:
-    return f"not checked, because {door.why}" if door.why else f"checked through {door.route}"

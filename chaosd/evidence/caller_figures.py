@@ -1,7 +1,13 @@
-"""The clauses for what a real caller of a frozen pod did, which results and timelines share.
+"""Puts into words what a real client did while the pod that it calls was frozen.
 
-For example: "a real caller, checkout, kept sending to the frozen pod for 44 s". chaosd sees only
-the pod's sockets, so they never say that a call failed.
+A *freeze* suspends a container, as if it hung. Meanwhile chaosd reads the pod's sockets, and stores
+a ``Caller`` for each workload that sent to it. A good caller disconnects soon, and a *stuck* one
+stays beyond the freeze's limit. Results, timelines and the report share these clauses, such as "a
+real caller, checkout, kept sending to the frozen pod for 44 s". Sockets don't show answers, so no
+clause says that a call failed.
+
+``victim`` is the frozen pod's workload, as ``namespace/Kind/name``. Times are seconds since the pod
+froze.
 """
 
 from chaosd.evidence.figures import in_seconds
@@ -22,17 +28,22 @@ def name_caller(caller: Caller, victim: str) -> str:
 
 def describe_caller(caller: Caller, victim: str, *, in_full: bool = False) -> str:
     """Say in a clause what a caller did. ``in_full`` adds the port, and any new connection."""
-    text = f"{_introduce(caller, victim)} {_describe_conduct(caller)}"
+    # A sentence must not begin with a workload's name, which would get a capital.
+    subject = name_caller(caller, victim)
+    if caller.workload == victim:
+        subject = f"another pod or container of {subject}"
+    elif caller.workload:
+        subject = f"a real caller, {subject},"
+    text = f"{subject} {_describe_conduct(caller)}"
+    # To disconnect helps little if the next connection goes to the frozen pod again.
+    queued_until = caller.queued_until or 0
+    if in_full and caller.closed is not None and queued_until > caller.closed:
+        text += f", but a new connection waited there until {in_seconds(queued_until)}"
     notes = [f"port {caller.port}"] if in_full else []
-    is_stranger = caller.is_judged and caller.workload and not caller.has_opted_in
-    if is_stranger and (caller.has_let_go or (in_full and caller.is_stuck)):
+    # Such a caller can't fail the kill, so the reader must learn why it doesn't count.
+    lacks_opt_in = caller.is_judged and caller.workload and not caller.has_opted_in
+    if lacks_opt_in and (caller.has_let_go or (in_full and caller.is_stuck)):
         notes.append("it has not opted in to chaosd's tests")
-    if (
-        in_full
-        and caller.closed is not None
-        and (queued := caller.queued_until or 0) > caller.closed
-    ):
-        text += f", but a new connection waited there until {in_seconds(queued)}"
     return f"{text} ({', '.join(notes)})" if notes else text
 
 
@@ -40,29 +51,24 @@ def describe_stay(caller: Caller, victim: str, pod: FrozenPod | None) -> str:
     """Say in a clause how a caller stayed on the frozen ``pod`` for too long."""
     text = describe_caller(caller, victim, in_full=not caller.is_stuck)
     left = pod.left_service if pod else None
+    # Kubernetes had done its part by then, which shows that the fix lies in the caller.
     if caller.conduct is Conduct.KEPT_SENDING and left is not None and left < caller.last:
         text += f", though that pod left its Service after {in_seconds(left)}"
+    # The manifests don't say that the port speaks gRPC, so the kind of connection is a guess.
     if caller.is_stuck and not caller.is_grpc:
         text += " (the connection may be HTTP/2 or a WebSocket)"
     return text
 
 
-def _introduce(caller: Caller, victim: str) -> str:
-    """A sentence must not begin with the caller's name, which would get a capital."""
-    name = name_caller(caller, victim)
-    if caller.workload == victim:
-        return f"another pod or container of {name}"
-    return f"a real caller, {name}," if caller.workload else name
-
-
 def describe_sending(caller: Caller) -> str:
-    """Say how long it sent: "for 44 s", or "from 38 s to 44 s"."""
+    """Say for how long a caller sent to the frozen pod: "for 44 s", or "from 38 s to 44 s"."""
     last = in_seconds(caller.last)
     is_late = caller.first > _LATE_SECONDS
     return f"from {in_seconds(caller.first)} to {last}" if is_late else f"for {last}"
 
 
 def _describe_conduct(caller: Caller) -> str:
+    """Say what a caller did with its connection, in a phrase that follows its name."""
     if caller.conduct is Conduct.KEPT_SENDING:
         return f"kept sending to the frozen pod {describe_sending(caller)}"
     if caller.closed is None:
@@ -72,4 +78,5 @@ def _describe_conduct(caller: Caller) -> str:
         return f"disconnected from the frozen pod within {closed}"
     if caller.conduct is Conduct.WAITED:
         return f"disconnected from the frozen pod only after {closed}"
+    # A caller that exits closes its connections too, and chaosd couldn't tell which it was.
     return f"disconnected from the frozen pod within {closed}, or stopped"

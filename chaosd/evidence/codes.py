@@ -1,9 +1,15 @@
-"""The table of weaknesses, so that results, the report and the manual describe each alike.
+"""The table of all weaknesses, so that results, the report and the manual describe each alike.
 
-For example, the row ``dropsConnections`` has the heading "Drops requests at each deploy", the fix
-"Add a preStop sleep", and the rule by which a later kill clears it. ``make docs`` writes
-docs/weaknesses.md from the rows. Their codes are stored and released, so none may be renamed or
-removed.
+A *weakness* is a problem that a kill showed in a workload. A kill's record names it by its code,
+and :func:`facts_of_weakness` looks up the rest. For example, the row ``dropsConnections`` has the
+heading "Drops requests at each deploy", the fix "Add a preStop sleep", and the rule by which a
+later kill clears it. Each constant below holds the code of its row.
+
+A workload's *setup* is the part of its manifest that decides how it takes a failure, such as probes
+and hooks. A *release* is any other rollout, such as a new image.
+
+``make docs`` writes docs/weaknesses.md from the rows. Their codes are stored and released, so none
+may be renamed or removed.
 """
 
 from enum import Enum, auto
@@ -15,9 +21,9 @@ class Retest(Enum):
     """What a later kill must do to clear a weakness."""
 
     RULES_IT_OUT = auto()
-    """It looks for the weakness, and its sampler stores the code in ``Shown.passed``."""
+    """The kill looks for the weakness in vain, and its record has the code in ``Shown.passed``."""
     PASSES = auto()
-    """It is of the same kind, and passes without showing the weakness."""
+    """The kill is of the same kind, and passes without showing the weakness."""
     FOLLOWS_OWN_RULE = auto()
     """Kills of other workloads decide, by a rule on the weakness's page."""
 
@@ -30,8 +36,9 @@ class Explains(Enum):
 
     NOTHING = auto()
     FAILURES = auto()
+    """Failures at any time of the kill."""
     FAILURES_AT_STOP = auto()
-    """Those while an evicted pod stops. The fix is a ``preStop`` sleep."""
+    """Failures while an evicted pod stops. The fix is a ``preStop`` sleep."""
 
 
 class FixPlace(Enum):
@@ -40,20 +47,22 @@ class FixPlace(Enum):
     SETUP = auto()
     """In the manifest, or nobody knows where."""
     RELEASE = auto()
-    """It may lie in an image or a configuration file, so a new release earns one retest."""
+    """The fix may lie in an image or a configuration file, so a new release earns one retest."""
     CLUSTER = auto()
     """Outside the workload, which needn't change."""
     AROUND = auto()
-    """In its Service or its number of pods. Only a kill sees those, since no setup covers them."""
+    """In the Service or the number of pods. The setup omits both, so only a kill sees this fix."""
 
 
 class Onset(Enum):
     """When a weakness began. It doesn't count if somebody changed the workload before then."""
 
     SERVICE_EMPTY = auto()
+    """When the Service lost its last serving pod."""
     NEW_POD_READY = auto()
+    """When the pod that replaces the victim was first seen Ready."""
     UNTIMED = auto()
-    """It is counted over minutes, so any change may be its cause."""
+    """The weakness is counted over minutes, so any change may be its cause."""
 
 
 class WeaknessFacts(Struct, frozen=True, kw_only=True):
@@ -67,7 +76,8 @@ class WeaknessFacts(Struct, frozen=True, kw_only=True):
     advice: str | None = None
     """The ``fix`` spelled out, for a result's third line; None if it needs no more words."""
     has_short_remedy: bool = False
-    """Whether that line quotes the weakness's remedy instead, which then has no tenant's text."""
+    """Whether a result quotes the kill's own ``Weakness.remedy`` in place of ``advice``. That
+    remedy then has no text that a tenant wrote."""
     meaning: str
     """What chaosd saw, as a sentence for the reference page."""
     page: str
@@ -80,11 +90,12 @@ class WeaknessFacts(Struct, frozen=True, kw_only=True):
     ruled_out_with: str | None = None
     """Another weakness whose code in ``Shown.passed`` rules out this one too."""
     needs_repeat: bool = False
-    """Whether it may be chance, until it has failed a kill."""
+    """Whether the weakness may be chance, and so is worded as a doubt until it fails a kill."""
     hidden_cost: str | None = None
-    """A clause for harm that the figures of the Service check don't show."""
+    """A clause for harm that the count of failed test requests to the Service doesn't show."""
     is_at_front_door: bool = False
-    """Such weaknesses are readings of one failure with opposite advice, so the newest one wins."""
+    """Whether test requests through a load balancer (the *front door*) show the weakness. Such
+    weaknesses are readings of one failure with opposite advice, so the newest one wins."""
     is_about_exit: bool = False
     """Whether the weakness is how a pod exits. An idle worker exits cleanly without any fix."""
     fits_whole_chart: bool = True
@@ -108,6 +119,7 @@ def facts_of_weakness(code: str) -> WeaknessFacts:
 
 
 def _add(row: WeaknessFacts) -> str:
+    """Add a row to ``WEAKNESSES``, and return its code."""
     WEAKNESSES[row.code] = row
     return row.code
 

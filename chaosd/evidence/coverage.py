@@ -1,11 +1,16 @@
-"""Records how a kill was measured and what that can't see, so that a pass never claims too much.
+"""Says how a kill was measured and what that can't see, so that a pass never claims too much.
 
-For example, test connections show that a database listens, but not that it kept its data. The
-coverage is then "checked by test connections to the Service; data not checked", with the step that
-would check it.
+A :class:`Coverage` has a *basis* (what a workload was judged by) and *blind spots* (what stayed
+untested, each with the owner's step to test it). For example, test connections show that a database
+listens, but not that it kept its data. Its result then says "checked by test connections to the
+Service; data not checked", and suggests a *witness*: the owner's own test client.
+
+Each check builds a coverage from its stored figures, and ``measurement`` extends that with the
+``with_...`` functions here. The *Service check* sends test connections or requests (*tries*) to the
+workload's Service.
 
 A new source of evidence is a :class:`Basis`, and clears the blind spots that it covers.
-``survival`` decides which of them are enough to have survived.
+``survival`` decides which bases are enough to have survived.
 """
 
 from collections.abc import Iterator, Sequence
@@ -23,7 +28,7 @@ from chaosd.text import OpenEnum, as_sentence
 OPEN_CONNECTIONS = "streams and idle keep-alive connections"
 """What a stopping pod can cut unseen. No step would check it, so it is no :class:`BlindSpot`."""
 HUNG_STREAMS = "streams, such as WebSockets, which can hang with a frozen pod"
-"""The same for a freeze."""
+"""What a frozen pod can hold up unseen. No step would check that either."""
 _NOTHING_SENT = (
     CheckCause.NO_PORT,
     CheckCause.NOT_OPTED_IN,
@@ -31,10 +36,11 @@ _NOTHING_SENT = (
     CheckCause.SIBLING_REFUSES,
     CheckCause.UNSUITABLE_SERVICE,
 )
+"""The causes for which the Service check sends nothing, whatever path the owner names."""
 
 
 class Basis(OpenEnum):
-    """What a workload was judged by, besides its recovery."""
+    """What a workload was judged by, besides its recovery. ``CHECKED_BY`` explains each value."""
 
     NOTHING = "nothing"
     ENDPOINTS = "endpoints"
@@ -68,7 +74,7 @@ CHECKED_BY: dict[Basis, str] = {
 
 
 class Blind(StrEnum):
-    """What a measurement can't see."""
+    """The kinds of blind spot: what a measurement can't see of a workload."""
 
     DATA = "data"
     """Whether it took writes, and kept them."""
@@ -79,10 +85,13 @@ class Blind(StrEnum):
     REQUESTS = "requests"
     """Whether it answered, or whether its answers were errors."""
     IN_FLIGHT = "inFlight"
+    """Whether a stopping pod finished the requests that it had begun."""
     PORTS = "ports"
+    """Whether the Service's other ports kept serving."""
     RECONNECTING = "reconnecting"
     """Whether a pod that was cut off uses its dependency again."""
     FAILOVER = "failover"
+    """Whether another pod can take over from the leader."""
     OPEN_CHANNELS = "openChannels"
     """For how long callers that keep a connection open stayed on a frozen pod."""
     LOAD_BALANCER = "loadBalancer"
@@ -96,18 +105,18 @@ class Blind(StrEnum):
 
 
 class BlindSpot(Struct, frozen=True, rename="camel"):
-    """Something that was not checked of a ``workload``.
-
-    ``what`` precedes "not checked". ``step`` would check it; None if chaosd has no way to.
-    ``why`` may then give the reason. ``command`` takes the step, if one command can.
-    """
+    """Something that a kill didn't check of a ``workload``. Its fields appear in JSON."""
 
     workload: str
     code: Blind
     what: str
+    """Its name in words that precede "not checked", such as "data"."""
     step: StepText | None = None
+    """What the owner can do to check it; None if chaosd has no way to."""
     why: str | None = None
+    """Why there is no ``step``, if that is worth saying."""
     command: str | None = None
+    """The shell command that takes the ``step``, if one can."""
 
 
 class Coverage(Struct, frozen=True):
@@ -115,8 +124,10 @@ class Coverage(Struct, frozen=True):
 
     basis: Basis
     port: str = ""
+    """The port of the Service that got the tries; empty if none is to be named."""
     blind_spots: tuple[BlindSpot, ...] = ()
     grpc: bool = False
+    """Whether that port speaks gRPC."""
     has_witness: bool = False
     """Whether a witness was read besides the ``basis``."""
 
@@ -144,10 +155,8 @@ class Coverage(Struct, frozen=True):
 
 
 def basis_of_tries(result: ServiceCheck, default: Basis) -> Basis:
-    """Name what a check has sent. A path that a probe requests is a health check, whoever named it.
-
-    The ``default`` is for a check without a method.
-    """
+    """Return the basis for what a Service check has sent, or ``default`` if it has no method."""
+    # A path that a readiness or liveness probe requests is a health check, whoever named it.
     return Basis.PROBE_PATH if result.is_health_check else Basis(result.method or default)
 
 
@@ -160,22 +169,26 @@ def name_blind_spots(spots: Sequence[BlindSpot]) -> str | None:
 
 
 def next_step(spots: Sequence[BlindSpot]) -> str | None:
-    """A sentence that says how to check the first blind spot that can be checked."""
+    """Say how to check the first blind spot that can be checked; None if none can."""
     return next((f"To check {spot.what}, {spot.step}." for spot in spots if spot.step), None)
 
 
 def unchecked_callers(
     workload: str, result: ServiceCheck, *, keeps_data: bool
 ) -> Iterator[BlindSpot]:
-    """Yield the blind spots of a workload that got no tries which count."""
+    """Yield the blind spot, if any, of a workload whose Service got no tries that count."""
     key = WorkloadKey.parse(workload)
+    # Without a namespace, this is a node, etcd, the control plane or a plug-in's victim. A node
+    # has no clients of its own.
     if not key.namespace:
-        if key.kind != NODE:  # etcd, the control plane, or a plug-in's victim
+        if key.kind != NODE:
             why = "to notice such errors, add a probe (a query or URL) to chaosd's configuration"
             yield BlindSpot(workload, Blind.CALLERS, "clients", why=why)
+    # Its data is a blind spot already, and the witness for that would cover its clients too.
     elif keeps_data:
         return
-    elif result.served is Served.NOT_MEASURED:  # its reason says more than a step could
+    # The reason why it wasn't measured says more than a step could.
+    elif result.served is Served.NOT_MEASURED:
         yield BlindSpot(workload, Blind.CALLERS, "callers")
     else:
         what = "its jobs" if result.worker else "clients"
@@ -217,7 +230,8 @@ def with_balancer_spot(
     """Add a load balancer that was not checked, in its place among the blind spots."""
     spot = BlindSpot(workload, Blind.LOAD_BALANCER, what, step, why)
     spots = coverage.blind_spots
-    # It can fail callers for minutes, and a cut request fails only one.
+    # A load balancer can fail callers for minutes, and a request that is cut off fails only one.
+    # So it goes before these lesser blind spots, or else last.
     lesser = (Blind.IN_FLIGHT, Blind.PORTS)
     index = next((index for index, other in enumerate(spots) if other.code in lesser), len(spots))
     return replace(coverage, blind_spots=(*spots[:index], spot, *spots[index:]))
@@ -226,8 +240,10 @@ def with_balancer_spot(
 def with_witness(
     coverage: Coverage, workload: str, witnessed: Witnessed, *, keeps_data: bool
 ) -> Coverage:
-    """Add a witness, and its own blind spots, to what a check still can't see beside it."""
+    """Add a witness to a coverage that has only the blind spots which the witness leaves open."""
     spots = []
+    # A witness vouches for data only if it counts lost writes, and for replicas only if it
+    # reports that they have caught up.
     if keeps_data and witnessed.lost is None:
         spots.append(BlindSpot(workload, Blind.DATA, "data", Step.ADD_READ_BACK.text()))
     if keeps_data and not witnessed.checks_replicas:
@@ -236,7 +252,8 @@ def with_witness(
         step = Step.SEE_REPLICAS.text(workload=workload)
         spots.append(BlindSpot(workload, Blind.REPLICAS, "replicas catching up", step))
     spots += coverage.blind_spots
-    adds_nothing = (Basis.CONNECTIONS, Basis.FAILOVER, Basis.READINESS) if keeps_data else ()
-    if coverage.basis in (Basis.NOTHING, Basis.ENDPOINTS, *adds_nothing):
+    # Name the witness alone if chaosd's own check adds nothing to it.
+    weak_for_data = (Basis.CONNECTIONS, Basis.FAILOVER, Basis.READINESS) if keeps_data else ()
+    if coverage.basis in (Basis.NOTHING, Basis.ENDPOINTS, *weak_for_data):
         return Coverage(Basis.WITNESS, blind_spots=tuple(spots))
     return replace(coverage, blind_spots=tuple(spots), has_witness=True)

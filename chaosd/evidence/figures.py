@@ -1,7 +1,10 @@
-"""The clauses with the Service check's figures, which results and timelines share.
+"""Puts the figures of the Service check into words, such as "9 of 160 test connections failed".
 
-For example: "9 of 160 test connections failed, over 1.6 s". They count chaosd's own tries, so they
-always say "test", and never speak of users.
+During a kill, the *Service check* sends test connections or requests (*tries*) to the workload's
+Service, or only reads its endpoints. The functions here take what it stored, and return clauses
+that results and timelines share, so that both give the same figures. They judge nothing.
+
+The tries are chaosd's own, so the clauses always say "test", and never speak of users.
 """
 
 from chaosd.ledger.request_path import quotable_path
@@ -17,14 +20,17 @@ def in_seconds(seconds: float) -> str:
 
 
 def describe_failed(failed: int, tries: str, seconds: float = 0.0) -> str:
-    """Say how many of the ``tries`` failed, and over how many ``seconds`` if that is known."""
+    """Say how many tries failed, and over how many ``seconds`` if that is known.
+
+    ``tries`` is the total in words, such as "160 test connections".
+    """
     if not failed:
         return f"none of {tries} failed"
     return f"{failed:,} of {tries} failed" + (f", over {in_seconds(seconds)}" if seconds else "")
 
 
 def describe_excused(count: int) -> str:
-    """Name the errors of a readiness path that count as no failure."""
+    """Say that a stopping pod answered ``count`` requests with 503, and why that is no failure."""
     requests = several(count, "test request")
     return f"the stopping pod answered {requests} with 503, which is normal on a readiness path"
 
@@ -33,15 +39,18 @@ def describe_tries(check: ServiceCheck, *, in_full: bool = False) -> str:
     """Count a check's tries, as in "160 test requests to /orders". ``in_full`` adds the Service."""
     noun = "connection" if check.method is Method.CONNECTIONS else "request"
     tries = several(check.tries, f"test {noun}")
+    # Only some tries were requests, and the others just connected.
     if check.is_mixed and not in_full:
         tries = f"{check.tries:,} test connections and requests"
+    # PATH is a path that the owner named. PROBE_PATH is that of the pod's own HTTP probe.
     path = quotable_path(check.path) if check.method is Method.PATH else None
     if path == "/":  # alone, it looks like punctuation
         path = "the path /"
     if check.method is Method.PROBE_PATH:
         path = "the probe's path" if in_full else name_health_check(check)
     if in_full:
-        return f"{tries}{f' for {path}' if path else ''} to {_name_service(check)}"
+        tries = f"{tries} for {path}" if path else tries
+        return f"{tries} to {_name_service(check)}"
     return f"{tries} to {path}" if path else tries
 
 
@@ -68,7 +77,8 @@ def _name_service(check: ServiceCheck) -> str:
 
 
 def describe_frozen_pod(pod: FrozenPod) -> str:
-    """Say when the frozen pod left its Service, or was restarted."""
+    """Say when a frozen (suspended) pod left its Service, or was restarted."""
+    # ``held`` is for how long it was frozen. Name the restart only if that came first.
     if pod.restarted and (pod.left_service is None or pod.left_service >= pod.held):
         return f"the frozen container was restarted after {in_seconds(pod.held)}"
     if pod.left_service is not None:

@@ -1,7 +1,13 @@
 """Decides whether a kill has tested the application, or only a container beside it.
 
-For example, nginx may pass a freeze that PHP-FPM behind it would fail. So a pass counts for the
-application only if the fault hit it. Failures count whichever container was hit.
+A crash or a freeze hits one container of a pod. For example, nginx may pass a freeze that PHP-FPM
+behind it would fail. So a pass counts for the application only if the fault hit the application.
+Failures count whichever container was hit.
+
+The functions take a workload's ``main`` check, which holds the kill's stored figures (``shown``).
+Those name the ``container`` that was hit, and any ``alternative``: another container that may be
+the real application. :func:`judge_hit` tells ``survival`` whether a pass is possible. An
+:class:`Aim` tells the report whether a later pass can clear an earlier failure.
 """
 
 from enum import Enum, auto
@@ -30,14 +36,16 @@ class Tested(Enum):
 
     @property
     def can_survive(self) -> bool:
+        """Whether a kill that tested this can end in SURVIVED."""
         return self in (Tested.APPLICATION, Tested.NAMED_SIDECAR)
 
 
 class Aim(Struct, frozen=True, gc=False):
-    """What a kill has ``tested``, and which of several containers it crashed or froze."""
+    """What exactly a kill has hit, which can differ between two kills of the same kind."""
 
     tested: Tested = Tested.APPLICATION
     container: str | None = None
+    """The one of several containers that it crashed or froze; None if it hit the whole pod."""
     is_partial_drain: bool = False
     """Whether it moved one pod of a workload, where a full drain may take several."""
     is_etcd_leader: bool = False
@@ -47,16 +55,20 @@ class Aim(Struct, frozen=True, gc=False):
 
     def retests(self, earlier: Aim) -> bool:
         """Whether this kill's pass says anything about what an ``earlier`` kill found."""
+        # A gentler or a different test can't clear a failure.
         if self.is_partial_drain and not earlier.is_partial_drain:
             return False
         if self.is_without_drain != earlier.is_without_drain:
             return False
         if earlier.is_etcd_leader and not self.is_etcd_leader:
             return False
+        # This kill hit the whole pod, or the same container.
         if self.container in (None, earlier.container):
             return True
+        # The containers differ. A sidecar's pass speaks only for that sidecar.
         if self.tested in (Tested.NAMED_SIDECAR, Tested.WRONG_CONTAINER):
             return False
+        # The application's pass clears all but the failure of a sidecar that was hit on purpose.
         return earlier.tested is not Tested.NAMED_SIDECAR
 
 
@@ -77,37 +89,36 @@ def aim_of(main: Check) -> Aim:
 
 
 def judge_hit(main: Check) -> Tested:
-    """Decide what the kill with this main check has tested."""
+    """Decide whether a kill has tested the application, a sidecar, or perhaps only a proxy."""
+    # A kill of a leader is judged by its failover, which says more than a container's name.
+    if main.kind.extent is Extent.LEADER:
+        return Tested.APPLICATION
     hit, alternative = main.shown.container, main.shown.alternative
-    if hit and hit.role is not HitRole.APPLICATION and not _is_of_leader(main):
+    if hit and hit.role is not HitRole.APPLICATION:
         return Tested.NAMED_SIDECAR if hit.role is HitRole.NAMED_SIDECAR else Tested.WRONG_CONTAINER
-    # An eviction stops every container, and a witness calls the real application.
+    # If the alternative is the real application, this kill could not have failed. A witness (the
+    # owner's own client) removes that doubt for an eviction: that stops every container, and the
+    # witness calls the real application.
     is_witnessed = hit is None and main.workload in main.shown.witnesses
-    if alternative and alternative.is_untested and not (is_witnessed or _is_of_leader(main)):
+    if alternative and alternative.is_untested and not is_witnessed:
         return Tested.UNCLEAR
     return Tested.APPLICATION
 
 
-def _is_of_leader(main: Check) -> bool:
-    """A kill of a leader is judged by its failover, which says more than a container's name."""
-    return main.kind.extent is Extent.LEADER
-
-
 def with_untested_application(coverage: Coverage, main: Check) -> Coverage:
-    """Add the application as the first blind spot, unless the kill has tested it."""
+    """Add the application to what a result lists as not checked, unless the kill has tested it."""
     tested, hit, alternative = judge_hit(main), main.shown.container, main.shown.alternative
     if tested is Tested.UNCLEAR and alternative:
         what = "the right container"
         step = Step.NAME_APPLICATION.text(guess=f"{alternative.assumed} or {alternative.name}")
     elif tested is Tested.WRONG_CONTAINER and hit:
-        what, step = (
-            "the application",
-            Step.NAME_APPLICATION.text(guess=f"probably {hit.application}"),
-        )
+        what = "the application"
+        step = Step.NAME_APPLICATION.text(guess=f"probably {hit.application}")
     elif tested is Tested.NAMED_SIDECAR and hit:
         what, step = "the application", Step.HIT_APPLICATION.text(container=hit.application)
     else:
         return coverage
+    # This blind spot comes first, and replaces any other about callers.
     others = (spot for spot in coverage.blind_spots if spot.code is not Blind.CALLERS)
     spot = BlindSpot(main.workload, Blind.CALLERS, what, step)
     return replace(coverage, blind_spots=(spot, *others))

@@ -1,13 +1,18 @@
-"""For how many seconds test requests may fail in a kill. Samplers and checks must agree on these.
+"""For how many seconds chaosd's test requests to a workload may fail before it has failed a kill.
 
-For example, failures over 1.6 s fail an eviction, which a pod can prepare for, but not a crash.
+Even a sound workload loses some requests when a pod goes down, and how many depends on the kind of
+kill. For example, failures over 1.6 s fail an eviction, which a pod can prepare for, but not a
+crash. The code that samples a kill and the code that later judges and words it must agree on these
+limits, so both import them from here.
 """
 
 EVICTION_LIMIT = 1.0
-"""While new clients are still sent to an evicted pod."""
+"""The limit for an eviction, during which new clients are briefly still sent to the old pod."""
 CRASH_LIMIT = 3.0
-"""After a crash. The kubelet needs about one to notice it."""
+"""The limit for a crash. The kubelet needs about one second to notice it."""
 SETTLE_SECONDS = 15.0
-"""After the workloads of a dead node serve again. Timeouts and retries need a while to clear."""
+"""The limit after a node has died, counted from when its workloads serve again. Timeouts and
+retries need a while to clear."""
 STOP_LIMIT = 2.0
-"""While a proxy outlives its evicted application. Two containers never stop at the same time."""
+"""The limit for errors from a proxy in an evicted pod, whose application has already stopped. Two
+containers never stop at the same time."""

@@ -1,7 +1,9 @@
 """Explains why a kill has no test requests on record, so that NOT MEASURED always has a reason.
 
-For example: "the policy has shutdownProbe: false", with the step "remove that setting, and repeat
-the test".
+During a kill, a background *sampler* normally sends test requests to the workload's Service (the
+*Service check*). The kill's record says what became of that sampler. If the check is missing,
+results and timelines ask here for the reason and the owner's next step. For example: "the policy
+has shutdownProbe: false", and "remove that setting, and repeat the test".
 """
 
 from typing import NamedTuple
@@ -42,15 +44,14 @@ _BY_SAMPLING: dict[Sampling | None, MissingCheck] = {
 _PLUG_IN = MissingCheck(
     "chaosd doesn't measure a plug-in's action", "check your own monitoring for that time"
 )
-_NO_RECORD = "chaosd stored no result of a Service check"
+_NO_RECORD = MissingCheck("chaosd stored no result of a Service check", "repeat the test")
 
 
 def explain_missing_check(kind: FailureKind, shown: Shown) -> MissingCheck:
-    """Explain why ``shown`` lacks a workload's check."""
+    """Explain why a kill's stored figures (``shown``) lack the Service check of a workload."""
     if kind.action not in ACTIONS:
         return _PLUG_IN
+    # The sampler stored the checks of other workloads, so it must have left this one out.
     if shown.sampling and shown.checks:
         return _LEFT_OUT
-    if missing := _BY_SAMPLING.get(shown.sampling):
-        return missing
-    return MissingCheck(_NO_RECORD, "repeat the test")
+    return _BY_SAMPLING.get(shown.sampling, _NO_RECORD)

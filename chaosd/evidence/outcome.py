@@ -1,31 +1,35 @@
-"""The outcomes that a workload can have in a kill, from which ``result`` decides the result.
+"""The outcomes that one workload can have in one kill, such as an eviction or a drain.
 
-They keep "came back" apart from "was shown to keep working". For example, a worker that is Ready
-again has only RECOVERED, because no test request could have failed.
+``assessment`` gives each workload that was hit an outcome, and the worst of them decides the kill's
+result. The values appear in the API and in metrics.
+
+The outcomes keep "came back" apart from "was shown to keep working". A workload has *recovered* if
+all its pods were Ready again by the deadline. For example, a queue worker that is Ready again has
+only RECOVERED, because no test request could have failed.
 """
 
 from datetime import timedelta
 from enum import StrEnum
 
 EVIDENCE_SPAN = timedelta(days=90)
-"""How long a kill counts as evidence."""
+"""For how long a kill counts, in the report and in the choice of the next victims."""
 
 
 class Outcome(StrEnum):
     """How a workload came through one kill."""
 
     PENDING = "pending"
-    """There is no verdict yet."""
+    """It isn't known yet whether the workload recovers."""
     SURVIVED = "survived"
-    """It recovered, and passed a test of what its users get."""
+    """The workload recovered, and passed a test of what its users get."""
     RECOVERED = "recovered"
-    """It recovered, and failed no test, but none could show what its users get."""
+    """The workload recovered, and failed no test, but none could show what its users get."""
     UNMEASURED = "unmeasured"
-    """It recovered, but the measurement that should say more is missing or invalid."""
+    """The workload recovered, but the measurement that should say more is missing or invalid."""
     FAILED = "failed"
-    """It lost data, did not recover, did not keep serving, or had no leader for too long."""
+    """The workload lost data, did not recover or keep serving, or had no leader for too long."""
     INCONCLUSIVE = "inconclusive"
-    """Something else happened to it, or it is unknown whether chaosd hit it."""
+    """Something else happened to the workload, or it is unknown whether chaosd hit it."""
 
     @property
     def is_conclusive(self) -> bool:
@@ -39,5 +43,5 @@ class Outcome(StrEnum):
 
     @property
     def has_passed(self) -> bool:
-        """Whether it passed all that there was to check."""
+        """Whether the workload passed all that there was to check."""
         return self in (Outcome.SURVIVED, Outcome.RECOVERED)

@@ -1,7 +1,10 @@
 """Tells a platform team how many workloads a kill could judge, and what would add the most.
 
-It sums up ``best_result`` over a cluster. For example, 40 of 90 workloads could get a verdict, and
-31 of the others lack only the annotation ``chaosd.io/check-path``.
+A kill can only give a workload a *verdict* here, meaning that it could end in SURVIVED, if chaosd
+can test what the workload's users get. Before any kill, ``chaosd explain`` works out each
+workload's ``BestResult``, and this module sums those up over a cluster. For example, 40 of 90
+workloads could get a verdict, and the next step for 31 of the others is the annotation
+``chaosd.io/check-path``. The fields of both classes appear in JSON.
 """
 
 from collections.abc import Mapping, Sequence
@@ -16,39 +19,51 @@ _MAX_EXAMPLES = 3
 
 
 class OutlookStep(Struct, frozen=True, rename="camel"):
-    """The next ``step`` of so many ``workloads`` without a verdict. Some may need another."""
+    """A next step that workloads without a verdict share. Some may need another after it."""
 
     step: str
     workloads: int
+    """How many workloads need this step."""
     examples: tuple[str, ...]
+    """The names of the first few."""
 
 
 class Outlook(Struct, frozen=True, rename="camel"):
-    """Of the ``checked`` workloads, so many ``can_get_verdict`` under at least one policy.
-
-    A NetworkPolicy may keep chaosd from the ``doubtful`` ones among those. Besides the checked
-    ones, ``spared`` workloads can't be killed as they are, and ``unchecked`` ones were not read.
-    """
+    """How many of a cluster's workloads a kill could judge."""
 
     checked: int
+    """How many workloads have a known best result."""
     can_get_verdict: int
+    """How many checked workloads could survive a kill of at least one policy."""
     doubtful: int
+    """How many of ``can_get_verdict`` a NetworkPolicy may keep chaosd from reaching."""
     spared: int
+    """How many more workloads can't be killed as they are."""
     unchecked: int
+    """How many more workloads were not read."""
     steps: tuple[OutlookStep, ...]
+    """The steps that the most workloads need, the most common first."""
 
 
 def summarize(results: Mapping[str, Sequence[BestResult]], spared: int, unchecked: int) -> Outlook:
-    """``results`` has each workload's best results, in the order of the policies."""
+    """Count the workloads that could get a verdict, and rank the next steps of the others.
+
+    ``results`` has each workload's best results, in the order of the policies. ``spared`` and
+    ``unchecked`` count the workloads that it lacks.
+    """
     verdicts: list[BestResult] = []
     by_step: dict[str, list[str]] = {}
     unread = 0
-    for workload, own in sorted(results.items()):
-        if passing := next((best for best in own if best.outcome is Outcome.SURVIVED), None):
-            verdicts.append(passing)
-        elif step := next((best.step for best in own if best.step), None):
-            by_step.setdefault(step.replace(workload, "WORKLOAD"), []).append(workload)
-        unread += all(best.outcome is None for best in own)
+    for workload, by_policy in sorted(results.items()):
+        passes = [best for best in by_policy if best.outcome is Outcome.SURVIVED]
+        steps = [best.step for best in by_policy if best.step]
+        if passes:
+            verdicts.append(passes[0])
+        elif steps:
+            # A step may name its workload, and should still count as the same step.
+            by_step.setdefault(steps[0].replace(workload, "WORKLOAD"), []).append(workload)
+        if all(best.outcome is None for best in by_policy):
+            unread += 1
     ranked = sorted(by_step.items(), key=lambda item: (-len(item[1]), item[0]))
     return Outlook(
         checked=len(results) - unread,

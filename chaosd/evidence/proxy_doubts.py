@@ -1,10 +1,14 @@
 """Withdraws earlier passes of a workload once a kill shows that they tested only its proxy.
 
 For example, three evictions passed because ``/index.html`` always answered. Then a freeze shows
-that nginx answers that path even while the application hangs. Those three count as RECOVERED from
-then on. Like all evidence, this holds only until the workload's setup changes.
+that nginx in the same pod answers that path even while the application hangs. That *refutes* the
+test request, and those three kills count as RECOVERED instead of SURVIVED from then on. The report
+applies this to each workload's kills, and so does a policy's ``after``, which demands a pass.
 
-The request is also trusted again once a crash or freeze sees it fail, or after 90 days.
+Each kill stores a ``Proxied``: the proxy's container, a hash of the test request, and its *reach*
+(whether the request got through to the application). A request is trusted again once a crash or
+freeze sees it fail, after 90 days, or when the workload's *setup* changes: the part of its manifest
+that decides how it takes a failure. A ``Revision`` identifies the setup and the release.
 """
 
 import dataclasses
@@ -23,23 +27,27 @@ from chaosd.ledger.shown import Method
 
 
 class ProxyDoubts:
-    """What the kills of one workload, oldest first and each with its setup, saw of its proxy."""
+    """What the kills of one workload saw of its proxy. They must be given oldest first."""
 
-    def __init__(self, seen: Iterable[tuple[Revision, Proxied | None]]) -> None:
-        self._fronts: dict[Revision, str] = {}
-        self._reaches: dict[tuple[Revision, str], Reach] = {}  # by request, the newest last
-        for revision, proxied in seen:
+    def __init__(self, kills: Iterable[tuple[Revision, Proxied | None]]) -> None:
+        self._proxies: dict[Revision, str] = {}
+        """The name of the proxy's container, by setup."""
+        self._reaches: dict[tuple[Revision, str], Reach] = {}
+        """The last clear reach of each request, by setup and request. The newest is last."""
+        for revision, proxied in kills:
             if proxied is None:
                 continue
             setup = replace(revision, release="")
             if proxied.container:
-                self._fronts[setup] = proxied.container
+                self._proxies[setup] = proxied.container
+            # Only these two are proof: the request was answered, or it failed, while the
+            # application was down.
             if proxied.request and proxied.reach in (Reach.REFUTED, Reach.SHOWN):
-                self._reaches.pop((setup, proxied.request), None)
+                self._reaches.pop((setup, proxied.request), None)  # to move it to the end
                 self._reaches[setup, proxied.request] = proxied.reach
 
     def refuted_requests(self, setup: Revision) -> frozenset[str]:
-        """The hashes of the requests that the proxy answers by itself."""
+        """Return the hashes of the requests that the proxy of this setup answers by itself."""
         newest = {
             request: reach
             for (then, request), reach in self._reaches.items()
@@ -50,49 +58,58 @@ class ProxyDoubts:
     def correct(
         self, setup: Revision, method: Method | None, proxied: Proxied | None
     ) -> Proxied | None:
-        """What a pass by ``method`` really reached; None if it stands."""
+        """Return what a kill's pass really reached; None if the pass stands, or there is none.
+
+        ``method`` and ``proxied`` come from :func:`method_of_pass` and :func:`proxy_of`.
+        """
         if method is None:
             return None
         refuted = self.refuted_requests(setup)
         if proxied:
             return replace(proxied, reach=Reach.DISCREDITED) if proxied.request in refuted else None
-        # This pass names neither a proxy nor its request, so it may have used the proxy's probe.
-        fronts = (name for then, name in self._fronts.items() if has_same_setup(then, setup))
-        front = next(fronts, None)
+        # This pass names neither a proxy nor its request, so go by the other kills of its setup.
+        proxies = (name for then, name in self._proxies.items() if has_same_setup(then, setup))
+        proxy = next(proxies, None)
+        # The owner's path may have been any of the refuted requests.
         if method is Method.PATH:
-            return Proxied(Reach.DISCREDITED, front) if refuted else None
-        return Proxied(Reach.NO_REQUEST, front) if front else None
+            return Proxied(Reach.DISCREDITED, proxy) if refuted else None
+        # Any other method may have used the proxy's own probe.
+        return Proxied(Reach.NO_REQUEST, proxy) if proxy else None
 
 
 def method_of_pass(assessed: WorkloadAssessment) -> Method | None:
-    """The method of its Service check, if it has withstood that alone, maybe through a proxy."""
+    """Return how chaosd called a workload's Service in a pass that a proxy could have faked.
+
+    Returns None for any other kill.
+    """
     main = assessed.checks.main
-    is_alone = isinstance(main, ServingCheck) and assessed.witnessed is None
     if main.result.is_unproxied:
         return None
-    return main.result.method if is_alone and assessed.has_withstood else None
+    # A pass that rests on a witness (the owner's own client), or on another check, is safe.
+    is_only_proof = isinstance(main, ServingCheck) and assessed.witnessed is None
+    return main.result.method if is_only_proof and assessed.has_withstood else None
 
 
 def proxy_of(assessed: WorkloadAssessment) -> Proxied | None:
-    """What its Service check saw of a proxy, even if that check was only reported."""
+    """Return what a kill's test requests saw of a proxy, even if they didn't decide the kill."""
     return (assessed.shown.outage or assessed.checks.main.result).proxied
 
 
 def without_false_passes(assessments: list[WorkloadAssessment]) -> list[WorkloadAssessment]:
-    """Judge the kills of one workload again, each in the light of the others."""
+    """Judge the kills of one workload again, each in the light of the others, in the same order."""
     if not any(map(proxy_of, assessments)):
         return assessments
-    in_order = sorted(assessments, key=lambda assessed: assessed.at)
-    doubts = ProxyDoubts((assessed.revision, proxy_of(assessed)) for assessed in in_order)
-    return [
-        _corrected(each, doubts.correct(each.revision, method_of_pass(each), proxy_of(each)))
-        for each in assessments
-    ]
+    oldest_first = sorted(assessments, key=lambda assessed: assessed.at)
+    doubts = ProxyDoubts((assessed.revision, proxy_of(assessed)) for assessed in oldest_first)
+    return [_withdraw_if_false(assessed, doubts) for assessed in assessments]
 
 
-def _corrected(assessed: WorkloadAssessment, proxied: Proxied | None) -> WorkloadAssessment:
+def _withdraw_if_false(assessed: WorkloadAssessment, doubts: ProxyDoubts) -> WorkloadAssessment:
+    """Turn a pass that tested only the proxy into RECOVERED. Return any other kill as it is."""
+    proxied = doubts.correct(assessed.revision, method_of_pass(assessed), proxy_of(assessed))
     if proxied is None:
         return assessed
+    # Rebuild the measurement too, so that the result explains why it is no pass.
     main = assessed.checks.main
     shown = replace(main.shown, checks={main.workload: replace(main.result, proxied=proxied)})
     measurement = weigh((dataclasses.replace(main, shown=shown), *assessed.measurement.reported))

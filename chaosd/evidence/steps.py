@@ -1,8 +1,12 @@
-"""Lists every step that chaosd suggests to test more, so that no advice leads to a dead end.
+"""Lists every step that chaosd suggests to an owner so that the next kill can test more.
 
-For example, after a pass by connections alone: "name a path for HTTP test requests in the
-workload's annotation chaosd.io/check-path". Once a step is taken, the result must change, and a
-test takes each one to prove that.
+A result names its *blind spots*: what the kill didn't test, such as a workload's data. The checks
+attach a :class:`Step` to each, and results and ``chaosd explain`` print it. For example, after a
+kill that only opened connections: "name a path for HTTP test requests in the workload's annotation
+chaosd.io/check-path".
+
+The steps are in one list so that no advice leads to a dead end. Once a step is taken, the result
+must change, and a test takes each one to prove that.
 """
 
 import shlex
@@ -25,6 +29,7 @@ class Step(Enum):
     Each value follows "To check callers,". Names in braces are filled in.
     """
 
+    # So that chaosd's test requests reach the application, and show what its users get.
     ADD_PATH = (
         "name a path for HTTP test requests in the workload's annotation chaosd.io/check-path"
     )
@@ -63,6 +68,7 @@ class Step(Enum):
     FIX_CAUSE = "fix this first: {why}"
     REPEAT = "repeat the test"
 
+    # For what only real clients can show: a witness, or the callers of a frozen pod.
     ADD_WITNESS = f"run {_WITNESS}, and name it in the workload's annotation chaosd.io/witness"
     ADD_DATA_WITNESS = (
         "run a client that writes and reads back (a witness), and name it in the workload's"
@@ -81,6 +87,7 @@ class Step(Enum):
     NOTICE_HANG = "make its readiness probe take a frozen pod out of its Service within the limit"
     REPEAT_FOR_WITNESS = "repeat the test: its witness may have used another pod"
 
+    # For a cut, which blocks one pod's traffic to a dependency.
     ADD_DEPENDENT_PATH = (
         "name a path that needs {dependency} in the workload's annotation chaosd.io/check-path"
     )
@@ -88,6 +95,7 @@ class Step(Enum):
         "serve a path that needs {dependency} on a port named http, and set chaosd.io/check-path"
     )
 
+    # To test a failover, and to make a freeze outlast the limit that it is judged by.
     KILL_LEADER = "use a policy with member: leader"
     FREEZE_LEADER = "use a policy with action: freeze, which keeps the old leader away"
     EVICT_LEADER = "evict the leader instead, because no freeze can outlast its {limit:g} s limit"
@@ -95,6 +103,7 @@ class Step(Enum):
     HOLD_LONGER = "repeat the test with a longer freeze: give the policy a hold of over {limit:g} s"
     TOLERATE_LESS = "lower the witness's tolerance, because a freeze lasts at most {longest:g} s"
 
+    # For the front door: the load balancer or ingress through which chaosd can send test requests.
     ADD_DOOR = (
         "list the load balancer under frontDoor in chaosd's configuration, and evict one pod"
         " (docs/clear-result.md#behind-a-load-balancer)"
@@ -108,12 +117,15 @@ class Step(Enum):
     REPEAT_AT_DOOR = "repeat the test: {why}"
 
     def text(self, **details: object) -> StepText:
-        """The step in words. Details that it doesn't name are ignored."""
+        """Return the step in words, with its braces filled in. Other ``details`` are ignored."""
         return StepText(self.value.format(**details))
 
 
 def write_path_command(workload: str, path: str | None, *, overwrites: bool) -> str:
-    """Write the command that names a workload's path for test requests; by default, ``/``."""
+    """Write the kubectl command that sets a workload's annotation ``chaosd.io/check-path``.
+
+    Without a usable ``path``, it sets ``/``. Pass ``overwrites`` if the annotation exists.
+    """
     key = WorkloadKey.parse(workload)
     setting = f"{CHECK_PATH}={whole_plain_path(path) or '/'}"
     words = ["kubectl", "-n", key.namespace, "annotate", f"{key.kind.lower()}/{key.name}", setting]

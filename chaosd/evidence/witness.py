@@ -1,8 +1,13 @@
-"""Judges what a witness saw, and gives its figures. Only a witness can show that data was lost.
+"""Judges what a witness saw in one kill, and words its figures. Only a witness can show lost data.
 
-A witness is the owner's own test client, which writes, reads back, and exports counters. For
-example, it fails a kill with "3 of 35 acknowledged test writes lost", or with an outage beyond its
-tolerance. If it fell silent, the kill has no result.
+A *witness* is the owner's own test client of a workload. It writes, reads back, and exports
+counters, which chaosd reads during a kill and stores as ``Witnessed``. Its *outage* is the time
+without a successful operation, and its *tolerance* is the outage that the owner accepts.
+
+:func:`check_witness` decides. The witness fails a kill with a lost write, or with an outage beyond
+its tolerance. If it fell silent instead, the kill has no result. :func:`witness_weaknesses` gives
+each failure its suggested fix. The other functions return clauses for results and timelines, such
+as "3 of 35 acknowledged test writes lost".
 """
 
 from collections.abc import Iterator
@@ -50,26 +55,29 @@ _FIX_STATELESS = (
 
 
 def check_witness(witnessed: Witnessed, kind: FailureKind) -> ServiceCheck:
-    """Judge a witness. What it saw stands, also if it fell silent or restarted afterwards."""
+    """Judge whether a workload served its witness, in the form that chaosd's own checks use."""
+    # Harm stands, even if the witness fell silent or restarted afterwards.
     if witnessed.lost or is_too_long(witnessed, kind):
         return ServiceCheck(Served.NO)
     why = why_incomplete(witnessed)
-    return ServiceCheck(why=why) if why else ServiceCheck(Served.YES)
+    return ServiceCheck(Served.NOT_MEASURED, why=why) if why else ServiceCheck(Served.YES)
 
 
 def is_too_long(witnessed: Witnessed, kind: FailureKind) -> bool:
-    """Whether the outage counts against the workload."""
+    """Whether a witness's outage fails the workload in this kind of kill."""
+    # Without any pod, or cut off from a dependency, even a sound workload is down for long.
     return witnessed.is_beyond_tolerance and not kind.excuses_any_outage
 
 
 def why_incomplete(witnessed: Witnessed) -> str | None:
-    """Why a witness can't rule out a loss or a longer outage; None if it was read to the end."""
+    """Say why a witness can't rule out a loss or a longer outage; None if it can."""
     if witnessed.fault:
         return _FAULTS.get(witnessed.fault, "its witness could not be read")
     if not witnessed.is_final:
         return "its witness has not reported the end of the kill"
     if witnessed.is_down or not witnessed.ok:
         return "its witness still had no success when chaosd stopped reading it"
+    # ``lost`` is None if the witness checks no data. A 0 proves nothing without a read-back.
     if witnessed.lost is not None and not witnessed.is_read_back:
         return "its witness did not check its writes after the recovery"
     return None
@@ -89,13 +97,11 @@ def describe_witness(witnessed: Witnessed, kind: FailureKind) -> str:
 
 
 def cost_to_witness(witnessed: Witnessed, kind: FailureKind) -> str:
-    """Describe a witness's result for the account, whose reader may not know what a witness is.
-
-    It names the tolerance only where that decides.
-    """
+    """Describe a witness's result in a clause, for a reader who may not know what a witness is."""
     has_failed = is_too_long(witnessed, kind)
     outage, writes = describe_outage(witnessed, kind), describe_writes(witnessed)
     if witnessed.lost:
+        # Beside lost data, the tolerance is worth naming only if the outage exceeded it too.
         outage = outage if has_failed else outage_of(witnessed)
         return f"it lost data ({writes}). Its {_WITNESS} made those writes, and saw {outage}"
     why = why_incomplete(witnessed)
@@ -108,10 +114,11 @@ def cost_to_witness(witnessed: Witnessed, kind: FailureKind) -> str:
 
 
 def _describe_figures(witnessed: Witnessed, kind: FailureKind) -> str:
-    """Give the outage and the operations. Without an outage, the failed ones come first."""
+    """Give the outage and the operations of a witness that was read to the end."""
     failures = witnessed.failed + witnessed.unknown
     if witnessed.outage or not failures:
         return f"{describe_outage(witnessed, kind)}, with {describe_writes(witnessed)}"
+    # Some operations failed while others succeeded. "No outage" would hide that, so lead with them.
     operations = several(witnessed.ok + failures, "test operation")
     limit = "" if kind.excuses_any_outage else f" (the limit is {witnessed.tolerance:g} s)"
     writes = "" if witnessed.lost is None else f", and {describe_writes(witnessed)}"
@@ -130,6 +137,7 @@ def describe_writes(witnessed: Witnessed) -> str:
 
 def outage_of(witnessed: Witnessed) -> str:
     """Name the outage that a witness saw, such as "an outage of 12 s"."""
+    # If chaosd didn't see the end, the figure is only a lower bound.
     is_open = witnessed.is_down or witnessed.fault is not None or not witnessed.is_final
     if not witnessed.outage:
         return "no outage until then" if is_open else "no outage"
@@ -145,6 +153,7 @@ def describe_outage(witnessed: Witnessed, kind: FailureKind) -> str:
 
 
 def _is_slow_to_stop(witnessed: Witnessed) -> bool:
+    """Whether the outage was too long, and most of it passed while the evicted pod shut down."""
     return witnessed.is_beyond_tolerance and witnessed.outage_while_stopping > witnessed.outage / 2
 
 
@@ -153,6 +162,7 @@ def witness_weaknesses(
 ) -> Iterator[Weakness]:
     """Yield the weaknesses that a witness showed, lost data first. These are never stored."""
     if witnessed and witnessed.lost:
+        # The witness may report that writes are acknowledged before a replica has them.
         fix = _FIX_ASYNCHRONOUS if witnessed.synchronous is False else _FIX_LOSS
         yield Weakness(LOSES_DATA, f"it lost data ({describe_writes(witnessed)})", fix)
     if witnessed and is_too_long(witnessed, kind):

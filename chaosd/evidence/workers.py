@@ -1,7 +1,9 @@
-"""The clauses for a worker, such as a queue consumer, whose jobs no test request can check.
+"""Puts into words what a kill showed of a *worker*, such as a queue consumer or a scheduler.
 
-chaosd can only see how it stops, or whether Kubernetes notices a hang. For example: "the
-application exited with code 1, which may have cut off its jobs".
+A worker takes no requests, so no test request can check its jobs. chaosd can only store how it
+exits after an eviction, or whether Kubernetes restarts it while it is frozen (suspended, as if it
+hung). These functions turn that record into clauses for results, and judge nothing. For example:
+"the application exited with code 1, which may have cut off its jobs".
 """
 
 from chaosd.ledger.shown import ServiceCheck
@@ -17,15 +19,18 @@ _HANGS: dict[Hang | None, str] = {
 def describe_reaction(worker: Worker | None, *, runs_jobs: bool) -> str | None:
     """Say how a worker exited, or whether its hang was noticed; None if neither was seen.
 
-    Unless it ``runs_jobs``, a clean exit isn't worth a mention.
+    ``runs_jobs`` is false for a database without a Service, which counts as a worker too. Its clean
+    exit isn't worth a mention.
     """
     if worker is None or (worker.exit_code == 0 and not runs_jobs):
         return None
+    # Only an eviction has an exit code, and only a freeze has a hang.
     if worker.exit_code is None:
         return _HANGS.get(worker.hang)
     exited = f"the application {describe_exit(worker)}"
     if worker.has_unclean_exit:
         return f"{exited}, which may have cut off its {'jobs' if runs_jobs else 'work'}"
+    # This leaves 143 (SIGTERM), with which Java exits even after a clean shutdown.
     if worker.exit_code:
         return f"{exited}, which can be a clean shutdown, as in Java"
     return f"{exited} (a clean shutdown)"

@@ -1,9 +1,10 @@
 """What one kill proved about one workload, so that the report can judge each workload apart.
 
-A drain of a node with five workloads gives one assessment for each. From the stored measurements
-(``shown``), it derives the answers that others need. For example: did ``cart`` fail, which
-weaknesses explain that, and does this kill clear one that an earlier kill found?
-:mod:`chaosd.evidence.assessment` builds it.
+:mod:`chaosd.evidence.assessment` builds a :class:`WorkloadAssessment` for each workload that a kill
+hit, so a drain can give several. Results, the report and the choice of victims then ask it: did
+``cart`` fail, which *weaknesses* (known problems, each with a fix) explain that, and does this kill
+clear one that an earlier kill found? The answers come from chaosd's own *checks*, such as its test
+requests, and from any *witness*, the owner's own test client.
 
 A result holds only for one *setup*: the probes, hooks and resources that the workload had then. The
 functions at the end split a workload's assessments wherever that changed.
@@ -49,32 +50,37 @@ from chaosd.ledger.worker import Worker
 
 
 class WorkloadAssessment(Struct, frozen=True, gc=False):
-    """What one kill proved about one of the workloads that it hit.
-
-    ``stayed_down``: it is known to have missed its deadline. ``seconds`` is how long the recovery
-    took, and ``why`` explains one that didn't happen.
-    ``shown`` is empty unless the kill was aimed at this workload. ``is_only_loss_known``: it lost
-    data in a kill that has no clear verdict.
-    """
+    """What one kill proved about one of the workloads that it hit."""
 
     workload: str
     at: datetime
     kind: FailureKind
     outcome: Outcome
     measurement: Measurement
+    """The combined results of the workload's checks and its witness."""
     recovered: bool = False
+    """Whether its pods were Ready again by the deadline."""
     stayed_down: bool = False
+    """Whether it is known to have missed the deadline. Both are false if nobody can tell."""
     revision: Revision = UNKNOWN
+    """The release and the setup that it had."""
     seconds: int | None = None
+    """How long the recovery took; None if there was none, or the kill was aimed at another."""
     why: str = ""
+    """Why it didn't recover, and which probes failed."""
     shown: Shown = Shown()
+    """The kill's stored figures and weaknesses. Empty unless it was aimed at this workload."""
     policy: str = ""
     kill_id: str | None = None
     has_failed_probe: bool = False
+    """Whether a query or URL from chaosd's configuration failed during the kill."""
     keeps_data: bool = False
     is_only_loss_known: bool = False
+    """Whether it lost data in a kill of which nothing else is certain, not even the recovery."""
     is_forgiven: bool = False
+    """Whether somebody ran ``chaosd forgive`` to stop the wait for its recovery."""
     has_found_no_node: bool = False
+    """Whether the scheduler had found no node for its new pod by the deadline."""
     interference: Change | None = None
     """Somebody else's change, because of which nothing that was measured counts."""
     last_pods_lost: int = 0
@@ -82,70 +88,71 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
 
     @property
     def checks(self) -> CombinedChecks:
-        """Its checks, without its witness."""
+        """The results of chaosd's own checks, without the witness."""
         return self.measurement.checks
 
     @property
     def witnessed(self) -> Witnessed | None:
-        """What its witness showed; None if it had none."""
+        """What the workload's witness showed; None if it had none."""
         return self.measurement.witnessed
 
     @property
     def worker(self) -> Worker | None:
-        """What the kill showed of a worker; None for a server, or if a failover is judged."""
+        """How a queue worker exited or hung; None for a server, or if a failover is judged."""
         return self.checks.main.result.worker
 
     @property
     def has_lost_data(self) -> bool:
-        """Whether its witness missed writes that were acknowledged."""
+        """Whether the witness missed writes that were acknowledged."""
         return bool(self.witnessed and self.witnessed.lost)
 
     @property
     def witness_failures(self) -> tuple[Weakness, ...]:
-        """The weaknesses for which its witness failed it. Only a loss needs no clear verdict."""
-        of_witness = witness_weaknesses(self.witnessed, self.kind, keeps_data=self.keeps_data)
-        weaknesses = tuple(of_witness) if self.failed else ()
+        """The weaknesses for which the witness failed the workload: lost data, a long outage."""
+        if not self.failed:
+            return ()
+        weaknesses = tuple(
+            witness_weaknesses(self.witnessed, self.kind, keeps_data=self.keeps_data)
+        )
+        # The loss comes first. Unlike an outage, it counts whatever else happened.
         return weaknesses[:1] if self.is_only_loss_known else weaknesses
 
     @property
     def failures(self) -> tuple[Weakness, ...]:
-        """The reasons for which it failed, as far as they have a fix. These are never stored."""
-        if self.failed and self.measurement.is_check_judged:
-            of_node = filter(None, [self.node_outage])
-            return (*self.witness_failures, *of_node, *self.checks.failures)
-        return self.witness_failures
+        """The reasons for which the workload failed, as far as they have a fix. None is stored."""
+        # Where the witness decides, chaosd's own checks are only reported.
+        if not (self.failed and self.measurement.is_check_judged):
+            return self.witness_failures
+        return (*self.witness_failures, *filter(None, [self.node_outage]), *self.checks.failures)
 
     @property
     def node_outage(self) -> Weakness | None:
         """The weakness of a workload that stopped serving when it lost all its pods with a node."""
-        if not (
-            self.last_pods_lost and self.failed and self.checks.main.result.served is Served.NO
-        ):
+        pods = self.last_pods_lost
+        if not (pods and self.failed and self.checks.main.result.served is Served.NO):
             return None
         if self.without_drain:
-            return explain_sudden_outage(
-                self.workload, self.last_pods_lost, keeps_data=self.keeps_data
-            )
-        return explain_outage(self.last_pods_lost, keeps_data=self.keeps_data)
+            return explain_sudden_outage(self.workload, pods, keeps_data=self.keeps_data)
+        return explain_outage(pods, keeps_data=self.keeps_data)
 
     @property
     def without_drain(self) -> bool:
-        """Whether its pods went down with their machine."""
+        """Whether the workload's pods went down with their machine, which wasn't drained first."""
         return self.checks.main.shown.without_drain
 
     @property
     def is_cluster_dns(self) -> bool:
-        """Whether it is cluster DNS, and lost all its pods. That is worse than any other outage."""
+        """Whether this is cluster DNS, and lost all its pods. That is the worst kind of outage."""
         return self.checks.main.shown.cluster_dns == self.workload
 
     @property
     def nouns(self) -> tuple[str, str]:
-        """Name the failure that it met, in the singular and the plural."""
+        """The name of the failure that the workload met, such as ("eviction", "evictions")."""
         return nouns(self.kind, without_drain=self.without_drain)
 
     @property
     def subject(self) -> str | None:
-        """The dependency that it had to do without, if its kind of failure has one."""
+        """The dependency that the workload was cut off from; None for other kinds of failure."""
         return self.checks.main.subject
 
     @property
@@ -155,17 +162,22 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
 
     @property
     def stored_weaknesses(self) -> tuple[Weakness, ...]:
-        """The weaknesses in ``shown`` that count. Beside a witness, endpoints are only reported."""
+        """The weaknesses in the kill's record that count. A kill that passed can have them too."""
+        # Somebody else's rollout or scale-down may have caused these.
         ignored = doubtful_weaknesses(self.checks.main)
+        # Where the witness decides, a Service without endpoints is only reported.
         if not self.measurement.is_check_judged:
             ignored |= {NO_READY_ENDPOINT}
-        counted = (weakness for weakness in self.shown.weaknesses if weakness.code not in ignored)
-        return tuple(self._qualify(for_kind_of(weakness, self.workload)) for weakness in counted)
-
-    def _qualify(self, weakness: Weakness) -> Weakness:
-        if self.failed or not facts_of_weakness(weakness.code).needs_repeat:
-            return weakness
-        return with_doubt(weakness, self.shown.traffic.get(self.workload))
+        weaknesses = []
+        for stored in self.shown.weaknesses:
+            if stored.code in ignored:
+                continue
+            weakness = for_kind_of(stored, self.workload)
+            # Errors in real traffic may be chance until they fail a kill, so say that.
+            if not self.failed and facts_of_weakness(weakness.code).needs_repeat:
+                weakness = with_doubt(weakness, self.shown.traffic.get(self.workload))
+            weaknesses.append(weakness)
+        return tuple(weaknesses)
 
     @property
     def weaknesses(self) -> tuple[Weakness, ...]:
@@ -174,26 +186,28 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
 
     def rules_out(self, weakness: Weakness, earlier: WorkloadAssessment) -> bool:
         """Whether this kill is the retest that clears a weakness which an ``earlier`` one found."""
+        # A gentler test, or one of another container, clears nothing.
         if not self.aim.retests(earlier.aim):
             return False
         facts = facts_of_weakness(weakness.code)
+        # The kill must have looked for this very weakness, and stored that it is absent.
         if facts.retest is not Retest.PASSES:
             return (facts.ruled_out_with or weakness.key) in self.shown.passed
+        # Otherwise the same test must pass, and neither show the weakness nor leave it open.
         is_repeat = (self.kind, self.subject) == (earlier.kind, earlier.subject)
         suspected = {*self.shown.unknown, *(shown.key for shown in self.weaknesses)}
         return is_repeat and self.has_withstood and weakness.key not in suspected
 
     @property
     def coverage(self) -> Coverage:
-        """How it was measured, and what that can't see."""
+        """How the workload was measured, and what that can't see."""
         return self.measurement.coverage
 
     @property
     def is_decided(self) -> bool:
-        """Whether it failed, or passed all that there was to check. Either ends an old failure."""
-        return self.failed or (
-            self.recovered and self.measurement.served is not Served.NOT_MEASURED
-        )
+        """Whether the workload failed, or passed all its checks. Either ends an old failure."""
+        is_measured = self.measurement.served is not Served.NOT_MEASURED
+        return self.failed or (self.recovered and is_measured)
 
     @property
     def has_withstood(self) -> bool:
@@ -209,25 +223,25 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
 
     @property
     def failed_seconds(self) -> float:
-        """For how long its witness or its test requests failed, if it didn't survive."""
+        """For how long the witness or the test requests failed; 0 unless the workload failed."""
         if not self.failed:
             return 0.0
         return self.witnessed.outage if self.witnessed else self.checks.result.seconds
 
     @property
     def is_callers_fault(self) -> bool:
-        """Whether it failed only because a caller stayed on its frozen pod."""
+        """Whether the workload failed only because a real client stayed on its frozen pod."""
         codes = {weakness.code for weakness in self.failures}
         return codes == {CALLER_STAYS} and not self.stayed_down
 
     @property
     def has_own_failure(self) -> bool:
-        """Whether it failed for a reason that its own owner has to fix."""
+        """Whether the workload failed for a reason that its own owner has to fix."""
         return self.failed and not self.is_callers_fault
 
     @property
     def failure_code(self) -> str:
-        """The weakness code under which its failure is reported."""
+        """The weakness code under which a failure is reported: that of its worst reason."""
         if self.has_lost_data:
             return LOSES_DATA
         if self.stayed_down:
@@ -239,12 +253,13 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
 
     @property
     def recovery_code(self) -> str:
-        """The weakness code under which it is reported if it stayed down."""
+        """The weakness code under which the workload is reported if it stayed down."""
         return NO_CAPACITY if self.has_found_no_node else NOT_RECOVERED
 
     @property
     def causes(self) -> tuple[Weakness, ...]:
         """The weaknesses of this kill that can explain why test requests failed."""
+        # Any other code names a cause already.
         if not self.failed or self.failure_code != NOT_SERVED:
             return ()
         return tuple(
@@ -255,7 +270,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
 
     @property
     def fix_place(self) -> FixPlace:
-        """Where the fix of its failure lies. If its causes differ, the setup has to change."""
+        """Where the fix of the failure lies. If its causes differ, the setup has to change."""
         codes = [cause.code for cause in self.causes] or [self.failure_code]
         places = {facts_of_weakness(code).fix_place for code in codes}
         return places.pop() if len(places) == 1 else FixPlace.SETUP
@@ -264,7 +279,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
 def since_last_change(
     assessments: Iterable[WorkloadAssessment], setup: Revision = UNKNOWN
 ) -> list[WorkloadAssessment]:
-    """The assessments that still count for a workload with this setup, newest first.
+    """Return the assessments of one workload that still count for this setup, newest first.
 
     An unknown setup is assumed to be unchanged.
     """
@@ -274,23 +289,23 @@ def since_last_change(
 def by_setup(
     assessments: Iterable[WorkloadAssessment], setup: Revision = UNKNOWN
 ) -> Iterator[tuple[Revision, list[WorkloadAssessment]]]:
-    """Split assessments at each change of setup, newest first.
+    """Yield each setup that one workload has had, with its assessments, all newest first.
 
-    The present ``setup`` may have none.
+    The first is the present ``setup``, which may have none.
     """
-    same: list[WorkloadAssessment] = []
-    for assessment in sorted(assessments, key=lambda assessment: assessment.at, reverse=True):
-        if has_new_setup(assessment.revision, setup):
-            yield setup, same
-            same = []
-        same.append(_with_stable_setup(assessment, setup))
-        setup = same[-1].revision if assessment.revision.setup else setup
-    yield setup, same
-
-
-def _with_stable_setup(assessment: WorkloadAssessment, later: Revision) -> WorkloadAssessment:
-    """Give a kill without a stable hash that of the next one, if their setups match."""
-    revision = assessment.revision
-    if revision.stable_setup or revision.setup != later.setup:
-        return assessment
-    return replace(assessment, revision=replace(revision, stable_setup=later.stable_setup))
+    of_setup: list[WorkloadAssessment] = []
+    for assessed in sorted(assessments, key=lambda assessed: assessed.at, reverse=True):
+        revision = assessed.revision
+        if has_new_setup(revision, setup):
+            yield setup, of_setup
+            of_setup = []
+        # A setup has two hashes, and an old kill may lack the better, stable one. If the other
+        # hash matches, it takes the stable one from the kill after it.
+        if not revision.stable_setup and revision.setup == setup.setup:
+            revision = replace(revision, stable_setup=setup.stable_setup)
+            of_setup.append(replace(assessed, revision=revision))
+        else:
+            of_setup.append(assessed)
+        if revision.setup:
+            setup = revision
+    yield setup, of_setup
