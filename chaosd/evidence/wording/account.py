@@ -7,7 +7,11 @@ all print them, so that they can't disagree. For example::
       chaosd evicted this pod as a test. 9 of 160 test connections failed, over 1.6 s. ...
       Fix: add a preStop sleep, so that the pod serves until traffic has moved away.
 
-Nothing else writes a kill's headline. ``intro``, ``cost`` and ``next_step`` word the rest.
+The input is a ``Kill``, the record of an action that touched something, or an ``Intent``, the
+ledger's record of an attempt, which may have killed nothing. An ``Assessment`` is what the kill
+proved of each workload that it hit. ``kill.shown`` has the stored measurements.
+
+Nothing else writes a kill's headline. ``cost`` words the second line, and ``next_step`` the third.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -83,22 +87,24 @@ WORDS: Mapping[KillResult, tuple[str, Tone]] = {
     KillResult.PENDING: (Word.PENDING, Tone.OPEN),
     KillResult.NOT_KILLED: (Word.NOT_KILLED, Tone.NEUTRAL),
 }
+"""The word that begins each result's headline, and the tone that gives it a color."""
 
 
 class Account(Struct, frozen=True, rename="camel"):
-    """One kill, for people: whether it passed, what it ``cost`` callers, and the ``next_step``.
-
-    ``title`` names the workload and the failure. ``warnings`` are rare, and never left out.
-    ``intro`` precedes the cost, and says that it was a test. It is empty if nothing was killed.
-    """
+    """One kill, for people: whether it passed, what happened, and what to do now."""
 
     word: str
+    """The result, such as "not survived"."""
     title: str
+    """The workload and the failure, such as "shop/Deployment/web, eviction of web-1"."""
     cost: str
+    """What the kill cost the workload's clients, or why that isn't known."""
     next_step: str
     tone: Tone = Tone.NEUTRAL
     warnings: tuple[str, ...] = ()
+    """Further lines. They are rare, and no output leaves them out."""
     intro: str = ""
+    """The sentence before the cost, which says that it was a test. Empty if nothing was killed."""
 
     @property
     def headline(self) -> str:
@@ -112,7 +118,7 @@ class Account(Struct, frozen=True, rename="camel"):
 
     @property
     def body(self) -> tuple[str, ...]:
-        """The lines below the headline. They may quote a tenant, who can't add a line."""
+        """The lines below the headline. They may quote a tenant's text, which must add no line."""
         return tuple(map(one_line, (self.what_happened, self.next_step, *self.warnings)))
 
     @property
@@ -128,59 +134,67 @@ def tell(
     is_measuring: bool = False,
     assessment: Assessment | None = None,
 ) -> Account:
-    """Give the account of a kill, or of what it did to one other ``workload``.
+    """Give the account of a kill, or of what it did to one ``workload``, such as one of a drain.
 
-    ``is_measuring``: what decides its outcome may still come. To tell each workload of a drain,
-    pass the kill's ``assessment``, so that it is made once.
+    ``is_measuring``: a measurement that decides the result may still come. To tell each workload of
+    a drain, pass the kill's ``assessment``, so that it is made once.
     """
     assessment = assessment or assess(kill)
     name = workload or kill.workload
     if name != kill.workload:
         assessment = assessment.of_workload(name)
-    title = _title(name, kill.kind_under_way, kill.victim, checks_of(kill)[0].subject)
-    if kill.kind is FailureKind.KILL and (api := kill.shown.kubernetes_api) and api.role:
-        title = f"{name}, kill of the {api.role} {kill.victim.rpartition('/')[2]}"
-    if (drain := kill.shown.partial_drain) and kill.action != TAINT:
-        title = f"{name}, partial drain"
-        title += (
-            f": {describe_moves(kill, drain)}" if name == kill.workload else f" of {kill.victim}"
-        )
-    if kill.shown.without_drain:
-        title += WITHOUT_DRAIN
-    if kill.shown.container and name == kill.workload:
-        title += f" (container {kill.shown.container.name})"
-    warnings, intro = tuple(_warnings(kill, assessment, name)), introduce(kill)
+    title = _write_kill_title(kill, name)
+    warnings, intro = tuple(_list_warnings(kill, assessment, name)), introduce(kill)
     result = result_of_kill(kill, assessment, is_measuring=is_measuring)
     word, tone = WORDS[result]
-    if result is KillResult.PENDING:
-        if kill.verdict:
-            return Account(word, title, _describe_measuring(kill), WAIT, tone, warnings, intro)
-        assessment = Assessment(Outcome.PENDING) if assessment.deciding else assessment
+    # A verdict says whether the pods are back. With one, only a measurement is still awaited.
+    if result is KillResult.PENDING and kill.verdict:
+        if kill.shown.awaits_api_reads and kill.verdict == Verdict.INCONCLUSIVE.word:
+            cost = "The Kubernetes API is still being measured."
+        elif kill.shown.traffic_due:
+            cost = "It has recovered. chaosd is waiting for Prometheus to count its users' errors."
+        else:
+            cost = "It has recovered. chaosd is still measuring the effects."
+        return Account(word, title, cost, WAIT, tone, warnings, intro)
+    # The lines below a pending headline must not announce a result.
+    if result is KillResult.PENDING and assessment.deciding:
+        assessment = Assessment(Outcome.PENDING)
     cost = describe_cost(kill, assessment, name)
     step = describe_next_step(kill, assessment, name)
     return Account(word, title, cost, step, tone, warnings, intro)
 
 
-def _describe_measuring(kill: Kill) -> str:
-    if kill.shown.awaits_api_reads and kill.verdict == Verdict.INCONCLUSIVE.word:
-        return "The Kubernetes API is still being measured."
-    if kill.shown.traffic_due:
-        return "It has recovered. chaosd is waiting for Prometheus to count its users' errors."
-    return "It has recovered. chaosd is still measuring the effects."
+def _write_kill_title(kill: Kill, workload: str) -> str:
+    """Write the title of a recorded kill, for the node or any workload that it hit."""
+    is_target = workload == kill.workload
+    api, drain = kill.shown.kubernetes_api, kill.shown.partial_drain
+    if drain and kill.action != TAINT:
+        title = f"{workload}, partial drain"
+        title += f": {describe_moves(kill, drain)}" if is_target else f" of {kill.victim}"
+    elif kill.kind is FailureKind.KILL and api and api.role:  # of an etcd member, such as "leader"
+        title = f"{workload}, kill of the {api.role} {kill.victim.rpartition('/')[2]}"
+    else:
+        title = _write_title(workload, kill.kind_under_way, kill.victim, checks_of(kill)[0].subject)
+    if kill.shown.without_drain:
+        title += WITHOUT_DRAIN
+    if kill.shown.container and is_target:
+        title += f" (container {kill.shown.container.name})"
+    return title
 
 
 def tell_intent(
     intent: Intent, workload: str | None = None, *, is_measuring: bool = False
 ) -> Account:
-    """Give the account of an intent, which may have killed nothing."""
+    """Give the account of an attempt from its entry in the ledger. It may have killed nothing."""
     if kill := whole_record(intent):
         assessment = assess(kill)
+        # An intent whose kill is unclear never gets a verdict, and would look pending for ever.
         is_unjudged = assessment.outcome is Outcome.PENDING
         if is_unjudged and result_of_intent(intent, assessment) is KillResult.INCONCLUSIVE:
             assessment = Assessment(Outcome.INCONCLUSIVE)
         return tell(kill, workload, is_measuring=is_measuring, assessment=assessment)
     subject = checks_of_intent(intent, intent.workload)[0].subject
-    title = _title(intent.workload, kind_of_failure(intent), intent.victim.path, subject)
+    title = _write_title(intent.workload, kind_of_failure(intent), intent.victim.path, subject)
     if intent.is_partial_drain:
         title = f"{intent.workload}, partial drain"
     if intent.is_without_drain:
@@ -206,7 +220,10 @@ def tell_intent(
 
 
 def tell_loss(intent: Intent, workload: str, witnessed: Witnessed) -> Account:
-    """The account for a workload that lost data. It says so even if the kill itself is unclear."""
+    """Give the account of a workload whose witness (the owner's test client) lost a write.
+
+    It says LOST DATA even if the kill itself has no clear result.
+    """
     account = tell_intent(intent, workload)
     if account.word is Word.LOST_DATA:
         return account
@@ -216,6 +233,7 @@ def tell_loss(intent: Intent, workload: str, witnessed: Witnessed) -> Account:
 
 
 def _tell_abridged(intent: Intent, title: str) -> Account:
+    """Give the account of a kill whose measurements were dropped from a full ledger."""
     dropped = "The measurements were dropped from chaosd's ConfigMap, which was full."
     step = f"Next: see the full result: chaosd history {intent.workload}"
     if result_of_intent(intent) is KillResult.NOT_RECOVERED:
@@ -226,7 +244,11 @@ def _tell_abridged(intent: Intent, title: str) -> Account:
     return Account(Word.INCONCLUSIVE, title, dropped, step, intro=WAS_A_TEST)
 
 
-def _title(workload: str, kind: FailureKind, victim: str, subject: str | None) -> str:
+def _write_title(workload: str, kind: FailureKind, victim: str, dependency: str | None) -> str:
+    """Name a workload and its failure, as in "shop/Deployment/web, eviction of web-1".
+
+    ``dependency`` is what a cut kept the pod from reaching.
+    """
     failure = "taint" if kind.action == TAINT else nouns(kind)[0]
     name = victim.rpartition("/")[2]
     if kind.extent is Extent.LEADER:
@@ -235,9 +257,10 @@ def _title(workload: str, kind: FailureKind, victim: str, subject: str | None) -
         failure += f" from the member {name}"
     elif kind is FailureKind.KILL:
         failure = f"kill of the member {name}"
+    # A node is its own victim, and isn't named twice.
     elif kind.extent is Extent.ONE and name != WorkloadKey.parse(workload).name:
         failure += f" of {name}"
-    return f"{workload}, {failure}{from_dependency(subject)}"
+    return f"{workload}, {failure}{from_dependency(dependency)}"
 
 
 def unchecked_data(outcome: Outcome, spots: Iterable[BlindSpot]) -> str | None:
@@ -246,18 +269,24 @@ def unchecked_data(outcome: Outcome, spots: Iterable[BlindSpot]) -> str | None:
     return "Not tested: whether it lost data." if is_blind else None
 
 
-def _warnings(kill: Kill, assessment: Assessment, workload: str) -> Iterator[str]:
+def _list_warnings(kill: Kill, assessment: Assessment, workload: str) -> Iterator[str]:
+    """Yield the lines that follow the next step in the account of ``workload``."""
+    # After a clean pass, the next step names what wasn't tested. If that line is taken by a caveat
+    # or a fix, the most important gaps get lines of their own.
     has_other_step = assessment.caveats or assessment.weaknesses
     if has_other_step and (data := unchecked_data(assessment.outcome, assessment.blind_spots)):
         yield data
     if has_other_step and (streams := warn_of_open_connections(kill, assessment)):
         yield streams
     own = assessment.workloads.get(workload)
-    has_timed_failure = own and own.failed and not (own.stayed_down or own.has_lost_data)
-    if own and has_timed_failure and (late := describe_late_change(own.checks.main)):
-        yield as_sentence(late)
+    # Somebody's change, such as a rollout, may have prolonged a failure that is judged by time.
+    if own and own.failed and not (own.stayed_down or own.has_lost_data):
+        late_change = describe_late_change(own.checks.main)
+        if late_change:
+            yield as_sentence(late_change)
     yield from describe_fates(kill, workload)
     yield from warn_of_dead_node(kill, workload)
+    # The rest is about the kill as a whole, and is told only for the victim's own workload.
     if workload != kill.workload:
         return
     if kill.shown.partial_drain and not kill.left:  # else some of that forecast has come true
@@ -274,9 +303,12 @@ def details_of(kill: Kill) -> tuple[str, ...]:
     texts: list[str | None] = [kill.shortfall, kill.why]
     is_judged = kill.verdict in (Verdict.RECOVERED, Verdict.NOT_RECOVERED)
     if kill.seconds is not None:
-        recovered = "the drain and its hold were over" if kill.kind is FailureKind.DRAIN else None
-        texts.append(f"{recovered or 'it recovered'} in {whole_seconds(kill.seconds)}")
+        # A drain's time includes its hold, for which the node stays out of service on purpose.
+        is_drain = kill.kind is FailureKind.DRAIN
+        ending = "the drain and its hold were over" if is_drain else "it recovered"
+        texts.append(f"{ending} in {whole_seconds(kill.seconds)}")
     texts += list_fates(kill)
+    # A stall of the Kubernetes API fails a kill even if it kept chaosd from seeing the recovery.
     if is_judged or (kill.shown.kubernetes_api and assessment.outcome is Outcome.FAILED):
         texts += (f"Result: {describe_serving(kill)}", assessment.describe_coverage())
     if is_judged or assessment.weaknesses:

@@ -1,7 +1,14 @@
-"""Writes the second line of a result, which tells an owner what happened, or why that isn't known.
+"""Writes the second line of a kill's result: what happened, or why that isn't known.
 
-For example: "9 of 160 test connections failed, over 1.6 s. It was Ready again in 12 s." A drain
-hits many workloads, so this chooses the one that did worst, and names or counts the others.
+For example: "9 of 160 test connections failed, over 1.6 s. It was Ready again in 12 s." chaosd
+calls this the kill's *cost*. ``account`` passes in the kill's record, its ``Assessment`` (what it
+proved of other workload), and the ``workload`` that the headline names. That one is "it" in the
+sentences, and any other is named. A drain hits many workloads, so this module gives the figures of
+the one that did worst, and names or counts the others.
+
+The figures come from chaosd's *checks*, such as test requests to the Service, and from any
+*witness*, the owner's own test client. The helpers yield clauses, and :func:`describe_cost` makes a
+sentence of other.
 """
 
 from collections.abc import Container, Iterator
@@ -25,7 +32,12 @@ from chaosd.evidence.wording.dead_node import describe_excused, describe_lost_dn
 from chaosd.evidence.wording.interference import describe_harm, describe_interference
 from chaosd.evidence.wording.measurement import describe_worker
 from chaosd.evidence.wording.node_pods import WHO_ELSE, describe_comeback
-from chaosd.evidence.wording.workload_names import measure_harm, name_workloads, name_worst_first
+from chaosd.evidence.wording.workload_names import (
+    list_with_callers,
+    measure_harm,
+    name_workloads,
+    name_worst_first,
+)
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import TAINT, nouns
 from chaosd.history.records import Kill
@@ -38,160 +50,152 @@ from chaosd.text import as_sentence, listed, several
 
 
 def describe_cost(kill: Kill, assessment: Assessment, workload: str) -> str:
-    """Say in a few short sentences what a kill cost callers.
-
-    They name any workload other than the headline's ``workload``.
-    """
+    """Say in a few short sentences what a kill cost the clients of the workloads that it hit."""
     if workload in kill.left and workload not in kill.workloads:
         return f"It lost a pod during this drain, but chaosd didn't evict or test it. {WHO_ELSE}."
+    clauses = [*describe_lost_dns(kill, workload)]
+    # These failed while something that they may need was down, so they aren't judged.
     excused = find_excused(kill, assessment)
-    if assessed := _costliest(kill, assessment):
-        # The clause on cluster DNS says enough for a node, and its own result has the rest.
-        is_told = assessed.is_cluster_dns and assessed.failed and workload == kill.workload
-        clauses = [] if is_told else [*_of_result(kill, assessment, assessed, workload)]
+    if assessed := _find_costliest(kill, assessment):
+        # The clause on cluster DNS says enough for a node, and DNS's own result has the rest.
+        if not (assessed.is_cluster_dns and assessed.failed and workload == kill.workload):
+            clauses += _describe_result(kill, assessment, assessed, workload)
     elif assessment.interferences:
         name, change = next(iter(assessment.interferences.items()))
-        clauses = [("" if name == workload else f"{name}: ") + describe_interference(change)]
-    else:
-        clauses = [] if workload in excused else [_why_no_result(kill, workload)]
-    clauses[:0] = describe_lost_dns(kill, workload)
+        clauses.append(("" if name == workload else f"{name}: ") + describe_interference(change))
+    elif workload not in excused:
+        clauses.append(_explain_no_result(kill, workload))
     clauses += describe_excused(kill, excused, workload)
-    # Their own results have the figures.
+    # The other excused workloads have their figures in their own results.
     clauses += _unblamed_harm(kill, assessment, workload, skipped=excused.keys() - {workload})
-    return " ".join(map(as_sentence, (*clauses, *_caveats(kill, assessment))))
+    clauses += _describe_caveats(kill, assessment)
+    return " ".join(map(as_sentence, clauses))
 
 
 def _unblamed_harm(
     kill: Kill, assessment: Assessment, workload: str, *, skipped: Container[str]
-) -> list[str]:
-    """Report the first outage that was measured of a workload without a result, and count others.
-
-    An assessment keeps no such measurements, so they come from the record.
-    """
-    harms = [
-        (name, harm)
-        for name, assessed in assessment.workloads.items()
-        if assessed.outcome is Outcome.INCONCLUSIVE and name not in skipped
-        if (harm := describe_harm(weigh(checks_of(kill, name))))
-    ]
+) -> Iterator[str]:
+    """Report the first outage of a workload whose result is inconclusive, and name the others."""
+    harms = {}
+    for name, assessed in assessment.workloads.items():
+        if assessed.outcome is not Outcome.INCONCLUSIVE or name in skipped:
+            continue
+        # An inconclusive assessment keeps no measurements, so they come from the record.
+        if harm := describe_harm(weigh(checks_of(kill, name))):
+            harms[name] = harm
     if not harms:
-        return []
-    (name, harm), *others = harms
-    clauses = [("" if name == workload else f"{name}: ") + harm]
+        return
+    first, *others = harms
+    yield harms[first] if first == workload else f"{first}: {harms[first]}"
     if others:
-        clauses.append(f"{name_workloads([name for name, _ in others])} had failures too")
-    return clauses
+        yield f"{name_workloads(others)} had failures too"
 
 
-def _costliest(kill: Kill, assessment: Assessment) -> WorkloadAssessment | None:
-    """Choose the workload whose cost is reported.
-
-    That is the deciding one. But if all passed, a caller that failed says more.
-    """
+def _find_costliest(kill: Kill, assessment: Assessment) -> WorkloadAssessment | None:
+    """Choose the workload whose figures are given; None if the kill has no result."""
     deciding = assessment.deciding
     if not assessment.outcome.has_passed:
         return deciding
-    return max(
-        (
-            assessed
-            for assessed in assessment.workloads.values()
-            if has_callers(kill, assessed.workload)
-        ),
-        key=lambda assessed: (
-            _were_callers_seen(assessed),
-            measure_harm(assessed),
-            assessed is deciding,
-        ),
-        default=deciding,
-    )
+
+    def rank(assessed: WorkloadAssessment) -> tuple[bool, tuple[float, int], bool]:
+        return _was_serving_tested(assessed), measure_harm(assessed), assessed is deciding
+
+    # If all passed, the tested workload with the most failures says more than the deciding one.
+    return max(list_with_callers(kill, assessment), key=rank, default=deciding)
 
 
-def _why_no_result(kill: Kill, workload: str) -> str:
+def _explain_no_result(kill: Kill, workload: str) -> str:
+    """Say in a clause why a kill proves nothing, or nothing yet."""
     why = f" ({kill.why})" if kill.why else ""
     if kill.unclear:
         return f"chaosd couldn't confirm that its action took effect{why}"
     if kill.action == TAINT:
         return "chaosd tainted the node to keep new pods away, but no pod has been evicted from it"
+    # A workload of a node may have its own verdict, and then has its own reason.
     if workload != kill.workload and (fate := kill.fate_of(workload)).verdict:
         why = f" ({fate.why})" if fate.why else ""
     if kill.verdict_of(workload) == Verdict.FORGIVEN:
         return f"chaosd was told to stop waiting for its recovery (chaosd forgive){why}"
+    # The kill as a whole missed its deadline, and it isn't known which workload stayed down.
     if kill.verdict_of(workload) == Verdict.NOT_RECOVERED:
         return f"{kill.workload} did not recover in time, and {workload} may be the cause{why}"
     if kill.verdict or kill.ended:
         return f"this test has no result{why}"
+    # Still in progress: a freeze or cut that hasn't been undone, or the action on a node.
     is_held = facts_of(kill.kind.action).lasts and kill.times and kill.times.undone is None
     if is_held or kill.planned:
         return f"the {nouns(kill.kind)[0]} is under way{why}"
     return kill.why if kill.why == CHECKING_BALANCER else f"it is still recovering{why}"
 
 
-def _of_result(
+def _describe_result(
     kill: Kill, assessment: Assessment, assessed: WorkloadAssessment, workload: str
 ) -> Iterator[str]:
-    own = assessment.workloads.get(workload)
-    down = [each for each in assessment.workloads.values() if each.stayed_down]
+    """Yield who stayed down, the figures of ``assessed``, the other workloads and the recovery."""
+    is_headline = assessed is assessment.workloads.get(workload)
+    down = [other for other in assessment.workloads.values() if other.stayed_down]
     if down:
-        yield _missed_deadline(kill, down[0], workload)
+        yield _describe_missed_deadline(kill, down[0], workload)
     if down[1:]:
         yield f"{name_worst_first(down[1:])} did not recover either"
+    # Where reads of the Kubernetes API judged the kill, they replace the reads from etcd.
     if not (kill.shown.kubernetes_api and assessed.checks.is_measured):
-        yield from _of_etcd(kill)
-    if _count_if_none_tested(kill, assessment) > 1:
-        names = name_workloads([name for name in assessment.workloads if has_callers(kill, name)])
+        yield from _describe_etcd(kill)
+    hit = list_with_callers(kill, assessment)
+    # With no figures at all, there is no reason to single out one workload.
+    if len(hit) > 1 and assessment.outcome is Outcome.RECOVERED and all(map(_is_untested, hit)):
+        names = name_workloads([other.workload for other in hit])
         yield f"{names} are Ready again. chaosd didn't test whether they kept serving"
         return
     if assessed.stayed_down and not (assessed.witnessed or assessed.checks.is_measured):
-        if not kill.etcd and kill.planned is None:
+        if not kill.etcd and kill.planned is None:  # neither etcd nor a node was hit
             yield "chaosd can't tell whether it kept serving"
     elif has_callers(kill, assessed.workload):
-        first, *more = _of_measurement(assessed.measurement)
-        yield first if assessed is own else f"{assessed.workload}: {first}"
+        first, *more = _describe_figures(assessed.measurement)
+        yield first if is_headline else f"{assessed.workload}: {first}"
         yield from more
         if outage := assessed.node_outage:
             yield outage.said
     elif not any(cost.reads for cost in kill.etcd.values()):
         yield "chaosd didn't test whether any requests failed"
-    yield from _of_other_workloads(kill, assessment, assessed)
+    yield from _describe_other_workloads(kill, assessment, assessed)
     if assessment.outcome.has_passed and (comeback := describe_comeback(kill, workload)):
         yield comeback
+    elif is_headline:
+        yield from _describe_recovery(kill, assessed)
+
+
+def _is_untested(assessed: WorkloadAssessment) -> bool:
+    """Whether all that is known of a workload is that its pods are Ready again."""
+    result = assessed.checks.result
+    has_figures = result.tries or result.is_failover or _was_serving_tested(assessed)
+    return assessed.outcome is Outcome.RECOVERED and not has_figures
+
+
+def _describe_recovery(kill: Kill, assessed: WorkloadAssessment) -> Iterator[str]:
+    """Yield a clause on how long the recovery took, unless that would mislead."""
+    wording = wording_of(assessed.checks.main)
     # A witness has timed the outage itself.
-    elif (
-        assessed is own
-        and assessed.seconds is not None
-        and wording_of(assessed.checks.main).tells_recovery
-        and not assessed.witnessed
-    ):
-        yield _describe_recovery(kill, assessed, whole_seconds(assessed.seconds))
-
-
-def _count_if_none_tested(kill: Kill, assessment: Assessment) -> int:
-    """Count a kill's workloads if their recovery is all that is known of them; else return 0."""
-    hit = [each for each in assessment.workloads.values() if has_callers(kill, each.workload)]
-    is_more_known = assessment.outcome is not Outcome.RECOVERED or any(
-        each.outcome is not Outcome.RECOVERED
-        or each.checks.result.tries
-        or each.checks.result.is_failover
-        or _were_callers_seen(each)
-        for each in hit
-    )
-    return 0 if is_more_known else len(hit)
-
-
-def _describe_recovery(kill: Kill, assessed: WorkloadAssessment, seconds: str) -> str:
+    if assessed.seconds is None or not wording.tells_recovery or assessed.witnessed:
+        return
+    seconds = whole_seconds(assessed.seconds)
     kind = WorkloadKey.parse(assessed.workload).kind
     if kind == NODE and kill.kind is FailureKind.TERMINATE:
-        return f"the node's pool had its full size again in {seconds}"
-    if kind == NODE:
-        return f"the node was in service again in {seconds}"
-    if kind == ETCD and not kill.shown.kubernetes_api:
-        return f"all members were healthy after {seconds}"
-    return wording_of(assessed.checks.main).describe_recovery(seconds)
+        yield f"the node's pool had its full size again in {seconds}"
+    elif kind == NODE:
+        yield f"the node was in service again in {seconds}"
+    elif kind == ETCD and not kill.shown.kubernetes_api:
+        yield f"all members were healthy after {seconds}"
+    else:
+        yield wording.describe_recovery(seconds)
 
 
-def _missed_deadline(kill: Kill, assessed: WorkloadAssessment, workload: str) -> str:
+def _describe_missed_deadline(kill: Kill, assessed: WorkloadAssessment, workload: str) -> str:
+    """Say that a workload wasn't Ready by its deadline, and whether it still isn't."""
     subject = "it" if assessed.workload == workload else assessed.workload
     why = f": {assessed.why}" if assessed.why else ""
+    # After a node's kill, chaosd goes on waiting only for what is still down. The node also counts
+    # as down while a workload has no place without it.
     awaited = kill.node_pods.awaited if kill.node_pods else ()
     is_for_others = assessed.workload == kill.workload and any(
         kill.fate_of(name).lacks_its_node for name in awaited
@@ -204,43 +208,51 @@ def _missed_deadline(kill: Kill, assessed: WorkloadAssessment, workload: str) ->
     return f"{subject} did not recover in time{why}"
 
 
-def _of_measurement(measurement: Measurement) -> Iterator[str]:
-    checks = measurement.checks
-    witnessed = measurement.witnessed
-    reaction = [*filter(None, [describe_worker(measurement)])]
+def _describe_figures(measurement: Measurement) -> Iterator[str]:
+    """Yield the figures of one workload: its witness's first, and then what its checks add."""
+    checks, witnessed = measurement.checks, measurement.witnessed
+    if witnessed is not None:
+        yield cost_to_witness(witnessed, checks.main.kind)
+    if reaction := describe_worker(measurement):
+        yield reaction
+    # `reported` has checks that don't judge, such as the Service's after the loss of a leader.
     if witnessed is None:
-        yield from reaction
-        yield _of_checks(checks)
+        yield _describe_checks(checks)
         yield from (wording_of(other).cost() for other in measurement.reported if other.is_measured)
         return
-    yield cost_to_witness(witnessed, checks.main.kind)
-    yield from reaction
     if not measurement.is_check_judged or checks.result.served is Served.YES:
-        but = "however, " if checks.result.failed and not witnessed.has_failures else ""
-        clauses = _beside_witness(CombinedWording(checks), witnessed, checks.is_measured)
-        yield from (but + clause for clause in clauses)
+        # The witness decides, or the checks have passed, so they only add to its figures.
+        however = "however, " if checks.result.failed and not witnessed.has_failures else ""
+        for clause in _describe_beside_witness(
+            CombinedWording(checks), witnessed, checks.is_measured
+        ):
+            yield however + clause
     elif checks.is_measured or not witnessed.lost:  # a loss may be all that is known
+        # "Can't tell whether it kept serving" would deny the outage that the witness saw.
         would_deny_outage = not checks.is_measured and is_too_long(witnessed, checks.main.kind)
-        yield ("apart from that outage, " if would_deny_outage else "") + _of_checks(checks)
+        yield ("apart from that outage, " if would_deny_outage else "") + _describe_checks(checks)
     for other in measurement.reported:
-        yield from _beside_witness(wording_of(other), witnessed, other.is_measured)
+        yield from _describe_beside_witness(wording_of(other), witnessed, other.is_measured)
 
 
-def _beside_witness(
+def _describe_beside_witness(
     wording: CombinedWording | CheckWording[Check], witnessed: Witnessed, is_measured: bool
 ) -> Iterator[str]:
+    """Yield a check's clause, if it adds anything to the witness's figures."""
     clause = wording.cost_beside_witness(witnessed) if is_measured else wording.gap_beside_witness
     return filter(None, [clause])
 
 
-def _of_checks(checks: CombinedChecks) -> str:
+def _describe_checks(checks: CombinedChecks) -> str:
+    """Give the figures of a workload's checks, or the reason why they have no result."""
     wording = CombinedWording(checks)
     if checks.result.served is Served.NOT_MEASURED and not checks.result.is_failover:
         return f"{wording.main.no_result}: {wording.why_unmeasured}"
     return wording.cost()
 
 
-def _of_etcd(kill: Kill) -> Iterator[str]:
+def _describe_etcd(kill: Kill) -> Iterator[str]:
+    """Yield a clause for other etcd cluster that got test reads during the kill."""
     for name, cost in sorted(kill.etcd.items()):
         if cost.reads:
             reads = f"{several(cost.reads, 'test read')} from the etcd cluster {name}"
@@ -250,9 +262,10 @@ def _of_etcd(kill: Kill) -> Iterator[str]:
             yield text
 
 
-def _of_other_workloads(
+def _describe_other_workloads(
     kill: Kill, assessment: Assessment, told: WorkloadAssessment
 ) -> Iterator[str]:
+    """Name the workloads besides ``told``, whose figures were given, by their results."""
     others = [
         assessed
         for assessed in assessment.workloads.values()
@@ -260,11 +273,11 @@ def _of_other_workloads(
     ]
     if assessment.outcome.has_passed:
         with_callers = [assessed for assessed in others if has_callers(kill, assessed.workload)]
-        checked = [assessed for assessed in with_callers if _were_callers_seen(assessed)]
-        unchecked = [assessed for assessed in with_callers if not _were_callers_seen(assessed)]
-        if checked and _were_callers_seen(told):
+        checked = [assessed for assessed in with_callers if _was_serving_tested(assessed)]
+        unchecked = [assessed for assessed in with_callers if not _was_serving_tested(assessed)]
+        if checked and _was_serving_tested(told):
             # One with a shorter outage can still have failed more requests.
-            is_worst = all(measure_harm(each)[1] <= measure_harm(told)[1] for each in checked)
+            is_worst = all(measure_harm(other)[1] <= measure_harm(told)[1] for other in checked)
             comparison = ", which did no worse" if is_worst else ""
             yield f"chaosd also tested {name_worst_first(checked)}{comparison}"
         if unchecked:
@@ -273,17 +286,20 @@ def _of_other_workloads(
         yield f"there is no result for {name_workloads(changed)}, which somebody changed meanwhile"
     if failed := [assessed for assessed in others if assessed.failed]:
         yield f"{name_worst_first(failed)} did not survive either"
-    if unmeasured := [each for each in others if each.outcome is Outcome.UNMEASURED]:
+    if unmeasured := [other for other in others if other.outcome is Outcome.UNMEASURED]:
         yield f"chaosd could not measure {name_worst_first(unmeasured)}"
 
 
-def _were_callers_seen(assessed: WorkloadAssessment) -> bool:
+def _was_serving_tested(assessed: WorkloadAssessment) -> bool:
+    """Whether a witness or a check saw more of a workload than its readiness and endpoints."""
+    # A worker runs jobs, and test requests can't check those.
     if assessed.worker and not assessed.witnessed:
         return False
     return assessed.coverage.basis not in (Basis.NOTHING, Basis.ENDPOINTS)
 
 
-def _caveats(kill: Kill, assessment: Assessment) -> Iterator[str]:
+def _describe_caveats(kill: Kill, assessment: Assessment) -> Iterator[str]:
+    """Yield what kept the kill from being a clean and complete test."""
     if kill.ended_by_probe:
         yield f'the probe "{kill.ended_by_probe}" failed, so chaosd ended the {nouns(kill.kind)[0]}'
     if others := [name for name in kill.failed_probes if name != kill.ended_by_probe]:

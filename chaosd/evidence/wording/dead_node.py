@@ -1,11 +1,18 @@
-"""The lines that a result adds after a reboot or termination without a drain.
+"""The lines that a result adds after chaosd rebooted or terminated a node without a drain.
 
-Its worst harm can lie outside the node, and its test has limits. For example:
-"shop/Deployment/front had no pod on this node, but 24 of 50 test requests to it still failed 15 s
-after the others were back."
+The worst harm of such a kill can lie outside the node, and the test has limits. So the result also
+tells of:
+
+- cluster DNS, if it lost all its pods
+- *excused* workloads, which failed only while something that they may need was down
+- *hung callers*: workloads without a pod on the node that still failed after all others were back
+- what a worse death of the node would do
+
+The functions take the kill's record, and the ``workload`` whose result is being written. If that is
+``kill.workload``, it is the node's own result, which covers all workloads. Nothing is judged here.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 
 from chaosd.evidence.assessment import Assessment
 from chaosd.evidence.checks.table import checks_of
@@ -18,7 +25,6 @@ from chaosd.evidence.wording.workload_names import name_workloads
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.owner_keys import CHECK_PATH
-from chaosd.ledger.dead_node import HungCaller
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Verdict
 from chaosd.text import several
@@ -35,13 +41,17 @@ _FIX_CALLER = (
 
 
 def find_excused(kill: Kill, assessment: Assessment) -> dict[str, str]:
-    """Map each workload that has no result because another one was down to that other one."""
-    return {
-        name: dependency
-        for name, assessed in assessment.workloads.items()
-        if kill.shown.without_drain and assessed.outcome is Outcome.INCONCLUSIVE
-        if (dependency := find_lost_dependency(weigh(checks_of(kill, name))))
-    }
+    """Map each excused workload to the workload that was down while it failed."""
+    if not kill.shown.without_drain:
+        return {}
+    excused = {}
+    for name, assessed in assessment.workloads.items():
+        if assessed.outcome is not Outcome.INCONCLUSIVE:
+            continue
+        # An inconclusive assessment keeps no measurements, so they come from the record.
+        if dependency := find_lost_dependency(weigh(checks_of(kill, name))):
+            excused[name] = dependency
+    return excused
 
 
 def describe_lost_dns(kill: Kill, workload: str) -> Iterator[str]:
@@ -56,8 +66,9 @@ def describe_excused(kill: Kill, excused: Mapping[str, str], workload: str) -> I
     """Say in a clause who has no result, because something that it may need was down."""
     if not excused:
         return
-    names = {it: "cluster DNS" if it == kill.shown.cluster_dns else it for it in excused.values()}
-    down = f"during or just after an outage of {name_workloads([*names.values()])}"
+    dependencies = dict.fromkeys(excused.values())
+    names = ["cluster DNS" if name == kill.shown.cluster_dns else name for name in dependencies]
+    down = f"during or just after an outage of {name_workloads(names)}"
     if workload in excused:
         yield f"it failed only {down}, and may need that, so chaosd doesn't judge it"
     else:
@@ -75,42 +86,37 @@ def warn_of_dead_node(kill: Kill, workload: str) -> Iterator[str]:
     """Yield sentences on hung callers, and on what a worse death of the node would do."""
     if not (kill.shown.without_drain and kill.verdict):
         return
-    if workload == kill.workload:
-        yield from _describe_hung(kill.shown.hung)
-    yield from _describe_stateful_sets(kill, workload)
+    is_of_node = workload == kill.workload
+    if is_of_node and kill.shown.hung:
+        first, *others = kill.shown.hung
+        yield (
+            f"{first.workload} had no pod on this node, but {first.failed:,} of"
+            f" {several(first.tries, 'test request')} to it still failed {SETTLE_SECONDS:g} s after"
+            f" the others were back. {_FIX_CALLER}"
+        )
+        if others:
+            yield f"The same goes for {name_workloads([caller.workload for caller in others])}."
+    # A StatefulSet replaces a pod only once it is known to be gone, which a dead node can't report.
+    names = kill.workloads if is_of_node else (workload,)
+    if stateful := [name for name in names if WorkloadKey.parse(name).kind == "StatefulSet"]:
+        pods = f"the pods of {name_workloads(stateful)}"
+        if has_stayed_down(kill):
+            yield (
+                f"While the node is down, Kubernetes doesn't replace {pods}. If the machine is off"
+                " for good, delete the Node."
+            )
+        else:
+            yield f"If a node stays down and isn't deleted, Kubernetes never replaces {pods} on it."
     if kill.kind is FailureKind.TERMINATE:
         yield _ORDERLY
 
 
-def _describe_hung(hung: Sequence[HungCaller]) -> Iterator[str]:
-    if not hung:
-        return
-    first, *others = hung
-    yield (
-        f"{first.workload} had no pod on this node, but {first.failed:,} of"
-        f" {several(first.tries, 'test request')} to it still failed {SETTLE_SECONDS:g} s after the"
-        f" others were back. {_FIX_CALLER}"
-    )
-    if others:
-        yield f"The same goes for {name_workloads([caller.workload for caller in others])}."
-
-
-def _describe_stateful_sets(kill: Kill, workload: str) -> Iterator[str]:
-    names = kill.workloads if workload == kill.workload else (workload,)
-    if not (stateful := [name for name in names if WorkloadKey.parse(name).kind == "StatefulSet"]):
-        return
-    pods = f"the pods of {name_workloads(stateful)}"
-    if has_stayed_down(kill):
-        yield (
-            f"While the node is down, Kubernetes doesn't replace {pods}. If the machine is off for"
-            " good, delete the Node."
-        )
-    else:
-        yield f"If a node stays down and isn't deleted, Kubernetes never replaces {pods} on it."
-
-
 def describe_tested_callers(kill: Kill) -> str | None:
-    """Count the workloads without a pod on the node that got test requests, for the details."""
+    """Count the workloads without a pod on the node that got test requests, for a kill's details.
+
+    For example: "chaosd also tested 3 workloads without a pod on this node: 2 served afterwards, 1
+    kept failing". None for other kinds of kill, and if nothing was measured.
+    """
     if (callers := kill.shown.hung_callers) is None:
         return _NO_CALLERS if kill.shown.without_drain and kill.shown.checks else None
     chosen = several(callers.judged + callers.unjudged, "workload")

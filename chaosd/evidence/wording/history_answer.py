@@ -1,7 +1,9 @@
-"""Adds today's judgement to the kills that ``chaosd history`` lists, because the history has none.
+"""Adds a result to each kill that ``chaosd history`` and the HTTP API list.
 
-It stores only figures. For example, a record with 9 failed test connections gets the result
-``notSurvived`` here, and the three lines that people read.
+The history stores only figures, and no results, so that an old kill is judged by today's rules.
+This module takes the ``Answer`` to a query of the history, and returns the same with each kill
+judged. For example, a record with 9 failed test connections gets the result ``notSurvived``, and
+its *account*: the three lines that people read. The fields are public JSON.
 """
 
 from datetime import datetime
@@ -21,15 +23,15 @@ from chaosd.ledger.ledger import Ledger
 
 
 class JudgedKill(Kill, frozen=True, rename="camel", kw_only=True):
-    """The record of a kill, and its ``kill_result`` by today's rules. ``outcome`` is coarser.
-
-    ``measured_by`` says how it was checked, and ``blind_spots`` what that can't see.
-    """
+    """The record of a kill, with what it proved by today's rules."""
 
     kill_result: KillResult
     outcome: Outcome
+    """A coarser form of ``kill_result``: lost data, for example, is just ``failed``."""
     measured_by: str | None
+    """How the kill was checked, such as "test connections to the Service"."""
     blind_spots: tuple[BlindSpot, ...]
+    """What that method can't see, such as lost data."""
     account: Account
 
 
@@ -40,17 +42,23 @@ class JudgedAnswer(Answer, frozen=True):
 
 
 def judge_kills(answer: Answer, ledger: Ledger, now: datetime) -> JudgedAnswer:
-    """Add to each kill of an answer what it proved."""
+    """Judge each kill of an answer. The ``ledger`` says which are still being measured."""
     measuring = kills_being_measured(ledger, now)
     kills = tuple(
         judge_kill(kill, answer.target, is_measuring=kill.id in measuring) for kill in answer.kills
     )
+    # The closest kill of something else gets no result, but its figures follow today's rules too.
     nearest = answer.nearest and with_judged_figures(answer.nearest)
     return JudgedAnswer(**{**structs.asdict(answer), "kills": kills, "nearest": nearest})
 
 
 def judge_kill(kill: Kill, target: str = "", *, is_measuring: bool = False) -> JudgedKill:
-    """Add to one kill what it proved. The account is that of ``target``, if the kill hit it."""
+    """Judge one kill. ``target`` is what the reader asked about.
+
+    ``is_measuring``: a measurement that decides may still come, so the result may be ``pending``.
+    """
+    # Who asks about one workload of a drain gets the account of that workload, even if its pod left
+    # without chaosd's eviction. The other fields are about the whole kill.
     workload = target if target in (*kill.workloads, *kill.left) else None
     assessment = assess(kill)
     result = result_of_kill(kill, assessment, is_measuring=is_measuring)

@@ -1,7 +1,12 @@
-"""Words the answer to "was it chaosd?", which somebody asks with ``chaosd history`` in an incident.
+"""Words the answer to "was it chaosd?", which somebody asks during an incident.
 
-For example: "chaosd did not touch shop/Deployment/web since 09:00; the nearest kill was shop/cart
-at 08:12". If records may be missing, it says only that none is on record.
+``chaosd history`` and the history page query the recorded kills for a *target*, such as a workload
+or a namespace, and a span of time. This module turns the ``Answer`` into the sentences that stand
+beside the list of kills. For example: "chaosd did not touch shop/Deployment/web since 09:00 UTC;
+the nearest kill was shop/cart at 08:12".
+
+The reader may rule chaosd out on the strength of that. So the words keep certain kills apart from
+possible ones, and if records may be missing, they say only that no kill is on record.
 """
 
 from collections.abc import Iterator
@@ -15,10 +20,10 @@ from chaosd.k8s.names import find_kind
 from chaosd.text import several
 
 
-def describe_answer(result: Answer, now: datetime, zone: str, go_on: str = "") -> Iterator[str]:
-    """Describe an answer in sentences. Each of its ``kills`` has an account of its own.
+def describe_answer(answer: Answer, now: datetime, zone: str, go_on: str = "") -> Iterator[str]:
+    """Sum up an answer in sentences, with times in ``zone``. The caller lists the kills themselves.
 
-    ``go_on`` ends the sentence that counts the kills that aren't listed.
+    ``go_on`` ends the sentence that counts the kills that aren't listed, and says how to get them.
     """
     local_zone = ZoneInfo(zone)
 
@@ -28,25 +33,23 @@ def describe_answer(result: Answer, now: datetime, zone: str, go_on: str = "") -
         is_same_day = local.date() == day.astimezone(local_zone).date()
         return f"{local:%H:%M}" if is_same_day else f"{local:%Y-%m-%d %H:%M}"
 
-    since = clock(result.since)
-    until = clock(result.until, result.since)
-    span = f"between {since} and {until}" if result.until < now else f"since {since}"
+    since = clock(answer.since)
+    until = clock(answer.until, answer.since)
+    span = f"between {since} and {until}" if answer.until < now else f"since {since}"
     span += f" {zone}"
-    if result.count:
-        yield _describe_hits(result, span)
-        if result.more:
-            yield f"and {result.more} more before{go_on}"
-    elif not result.known:
-        yield f"{result.target} is unknown: chaosd can't find it in the cluster or in its records"
-    elif not result.earlier:
-        if result.nearest:
-            nearest = (
-                f"the nearest kill was {_short_name(result.nearest)} at {clock(result.nearest.at)}"
-            )
-        else:
-            nearest = "no other kill is known"
-        yield f"{_describe_no_hit(result)} {span}; {nearest}"
-    for workload, total in sorted(result.earlier.items()):
+    if answer.count:
+        yield _describe_hits(answer, span)
+        if answer.more:
+            yield f"and {answer.more} more before{go_on}"
+    elif not answer.known:
+        yield f"{answer.target} is unknown: chaosd can't find it in the cluster or in its records"
+    elif not answer.earlier:
+        nearest = "no other kill is known"
+        if kill := answer.nearest:
+            nearest = f"the nearest kill was {_shorten_name(kill.workload)} at {clock(kill.at)}"
+        yield f"{_describe_no_hit(answer)} {span}; {nearest}"
+    # Of old kills, the history keeps only totals for each workload.
+    for workload, total in sorted(answer.earlier.items()):
         first = datetime.fromtimestamp(total.first, local_zone)
         last = datetime.fromtimestamp(total.last, local_zone)
         yield (
@@ -54,32 +57,37 @@ def describe_answer(result: Answer, now: datetime, zone: str, go_on: str = "") -
             f" {last:%Y-%m-%d} {zone}: recovered {total.recovered},"
             f" not recovered {total.not_recovered}"
         )
-    if more := result.earlier_workloads - len(result.earlier):
+    if more := answer.earlier_workloads - len(answer.earlier):
         yield f"and {several(more, 'more workload')} before"
-    for why in result.unsure:
-        yield f"But {why}" if result.known else why[0].upper() + why[1:]
+    # These are the reasons why records may be missing.
+    for why in answer.unsure:
+        yield f"But {why}" if answer.known else why[0].upper() + why[1:]
 
 
-def _describe_hits(result: Answer, span: str) -> str:
-    target = result.target or "something"
-    certain = result.count - result.unclear
-    doubted = result.unclear - result.affected
-    trouble = f"had trouble during {several(result.affected, 'kill')} of something else"
+def _describe_hits(answer: Answer, span: str) -> str:
+    """Count the kills that hit the target, those that may have, and those that may have hurt it."""
+    target = answer.target or "something"
+    certain = answer.count - answer.unclear
+    # `unclear` includes the kills of something else during which the target had trouble.
+    doubted = answer.unclear - answer.affected
+    trouble = f"had trouble during {several(answer.affected, 'kill')} of something else"
     if not (certain or doubted):
         return f"{target} {trouble} {span}"
     did = "hit" if certain else "may have hit"
     text = f"chaosd {did} {target} {several(certain or doubted, 'time')} {span}"
     if certain and doubted:
         text += f", and may have {several(doubted, 'more time')}"
-    return f"{text}; it also {trouble}" if result.affected else text
+    return f"{text}; it also {trouble}" if answer.affected else text
 
 
-def _describe_no_hit(result: Answer) -> str:
-    where = f" in {result.target}" if result.target else ""
-    if result.unsure:
+def _describe_no_hit(answer: Answer) -> str:
+    """Say that no kill was found, as firmly as the records allow."""
+    where = f" in {answer.target}" if answer.target else ""
+    if answer.unsure:
         return f"no kill is on record{where}"
-    if "/" in result.target:
-        return f"chaosd did not touch {result.target}"
+    # A target with a slash is one object. Any other is a namespace, or empty for everything.
+    if "/" in answer.target:
+        return f"chaosd did not touch {answer.target}"
     return f"chaosd touched nothing{where}"
 
 
@@ -96,7 +104,9 @@ def describe_others(kill: Kill) -> str | None:
     return f"It {'may have hit' if kill.unclear else 'hit'} {kill.victim} with {', '.join(lost)}."
 
 
-def _short_name(kill: Kill) -> str:
-    key = WorkloadKey.parse(kill.workload)
+def _shorten_name(workload: str) -> str:
+    """Shorten ``shop/Deployment/cart`` to ``shop/cart``, where that is unambiguous."""
+    key = WorkloadKey.parse(workload)
+    # A namespace that spells a kind, such as "node", would be read as that kind.
     is_clear = key.namespace and find_kind(key.namespace) is None
     return f"{key.namespace}/{key.name}" if is_clear else str(key)

@@ -1,4 +1,8 @@
-"""Tells an owner what somebody else did during a kill, so that a missing result has a reason.
+"""Words what somebody else did to a workload during a kill, so that a missing result has a reason.
+
+While chaosd measures, it records each ``Change`` that it didn't make, such as a rollout. If one may
+explain what was measured, the kill is inconclusive. That is decided elsewhere: this module only
+gives the clauses for the result, the log and the timeline on a kill's page.
 
 For example: "a rollout began within 4 s of the kill, so chaosd can't tell what the kill itself
 did". An outage that was measured is still reported, without blame.
@@ -30,6 +34,7 @@ _WHAT_HAPPENED = {
 def describe_change(change: Change) -> str:
     """Say in a clause what somebody else did, and when."""
     what = _WHAT_HAPPENED.get(change.kind, "somebody changed the workload")
+    # `by` is when chaosd first read the change, in seconds since the kill began.
     when = f"within {math.ceil(change.by):,} s of" if change.by > 0 else "just before"
     return f"{what.format(pod=clipped(change.pod or '', _MAX_NAME_LENGTH))} {when} the kill"
 
@@ -42,15 +47,20 @@ def describe_interference(change: Change) -> str:
 
 
 def describe_harm(measurement: Measurement) -> str | None:
-    """Give the figures of an outage in a clause that blames nobody; None if none was measured."""
+    """Give the figures of an outage in a clause that blames nobody; None if none was measured.
+
+    For example: "during the test, its Service had no serving pod for 12 s".
+    """
     checks, witnessed = measurement.checks, measurement.witnessed
     result = checks.result
     clauses = []
     if witnessed and witnessed.outage:
         clauses.append(f"its witness (the owner's test client) saw {outage_of(witnessed)}")
+    # A check saw harm beyond its limit, whether or not that could fail the workload.
     if result.served is Served.NO or checks.with_effect(Effect.SUSPECTS):
         clauses.append(CombinedWording(checks).cost())
-    elif outage := checks.main.moments.outage:  # the endpoints need no control
+    # The EndpointSlices show an outage even if the test requests are invalid.
+    elif outage := checks.main.moments.outage:
         clauses.append(f"its Service had no serving pod for {in_seconds(outage[1] - outage[0])}")
     elif result.served is Served.NOT_MEASURED and result.failed:
         clauses.append(describe_failed(result.failed, describe_tries(result), result.seconds))
@@ -58,7 +68,10 @@ def describe_harm(measurement: Measurement) -> str | None:
 
 
 def describe_late_change(main: Check) -> str | None:
-    """Name a change that doesn't excuse a workload's failure; None if there was none."""
+    """Name a change that doesn't excuse a workload's failure; None if nobody changed the workload.
+
+    Call it only for a workload that has failed. ``main`` is that workload's main check.
+    """
     changes = main.shown.changes.get(main.workload)
     if not changes:
         return None

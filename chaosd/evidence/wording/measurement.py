@@ -1,7 +1,10 @@
-"""The long form of a result, with all its figures, for the report, the log and ``--verbose``.
+"""The long form of a kill's result, with all figures, for the report, the log and ``--verbose``.
 
-A kill's account has room for one clause. Here the same clause gets its outcome and its details:
-"did not keep serving: 198 of 240 test requests to Service web failed, over 20 s".
+The input is a ``Measurement``: all that one kill showed of one workload. It has chaosd's own
+*checks*, such as test requests to the Service, and the figures of any *witness*, the owner's own
+test client (``witnessed``). A short result has room for one clause of that. Here the same clause
+gets its outcome and its details: "did not keep serving: 198 of 240 test requests to Service web
+failed, over 20 s". Nothing is judged here.
 """
 
 from zoneinfo import ZoneInfo
@@ -25,16 +28,24 @@ def describe_measurement(measurement: Measurement) -> str:
         parts = [wording.describe(is_proof=has_survived(measurement))]
     else:
         parts = [describe_witness(witnessed, checks.main.kind)]
+        # Checks that count and didn't pass need their own outcome. Otherwise the witness's outcome
+        # stands, and they only add figures.
         if measurement.is_check_judged and checks.result.served is not Served.YES:
             parts.append(wording.describe_beside_witness())
         else:
             parts += wording.list_figures()
-    parts += (figure for check in measurement.reported for figure in list_figures(check))
+    # These checks don't judge, such as the Service's after the loss of a leader.
+    for check in measurement.reported:
+        parts += list_figures(check)
     return "; ".join(filter(None, (*parts, describe_worker(measurement))))
 
 
 def describe_failure(assessed: WorkloadAssessment, zone: str) -> str:
-    """Describe a workload's failure in a phrase that follows "it", with the date in ``zone``."""
+    """Describe a workload's failure in a phrase that follows "it", with the date in ``zone``.
+
+    For example: "did not survive the eviction on 3 May: 9 of 160 test connections ...". Only the
+    worst is told: lost data, else a missed deadline, else the witness's outage, else the checks.
+    """
     day = assessed.at.astimezone(ZoneInfo(zone))
     noun = f"{assessed.nouns[0]}{from_dependency(assessed.subject)}"
     kill = f"the {noun} on {day.day} {day:%B}"
@@ -43,20 +54,21 @@ def describe_failure(assessed: WorkloadAssessment, zone: str) -> str:
         down = ", and did not recover" if assessed.stayed_down else ""
         return f"lost data in {kill}{down}: {describe_writes(witnessed)}"
     if assessed.stayed_down:
-        return f"did not recover from {kill}{': ' if assessed.why else ''}{assessed.why}"
+        why = f": {assessed.why}" if assessed.why else ""
+        return f"did not recover from {kill}{why}"
     if witnessed and assessed.witness_failures:
         return f"did not survive {kill}. It had {describe_outage(witnessed, assessed.kind)}"
     return f"did not survive {kill}: {CombinedWording(assessed.checks).explain_failure()}"
 
 
 def describe_worker(measurement: Measurement) -> str | None:
-    """Say in a clause how a worker exited or hung; None if that wasn't seen."""
+    """Say how a worker, which runs jobs instead of serving, exited or hung; None if not seen."""
     worker = measurement.checks.main.result.worker
     return describe_reaction(worker, runs_jobs=measurement.runs_jobs)
 
 
 def explain_unmeasured(measurement: Measurement) -> str:
-    """Give the reason for the result "not measured"."""
+    """Give the reason for the result "not measured", whether it lies with a witness or a check."""
     return measurement.worst.why or CombinedWording(measurement.checks).why_unmeasured
 
 

@@ -1,10 +1,17 @@
-"""Writes the third line of a result, which gives its reader one thing to do.
+"""Writes the third line of a kill's result, which gives its reader one thing to do.
 
-After a failure that is a fix, such as "Fix: add a preStop sleep". After a pass, it is what wasn't
-tested, and how to test that. Without a result, it is what would give one.
+- After a failure or a weakness, that is a fix, such as "Fix: add a preStop sleep".
+- After a pass, it is what wasn't tested (the *blind spots*), and how to test that.
+- Without a result, it is what would give one.
+
+``account`` and the tables of the metrics pass in the kill's record, its ``Assessment`` (what it
+proved of each workload), and the ``workload`` that the headline names. Any other workload is named
+in the sentence. ``outcome.has_passed`` covers SURVIVED, and the weaker RECOVERED: nothing failed,
+but nothing showed what users get. A *caveat* says that the test wasn't clean, and a *witness* is
+the owner's own test client. :func:`_choose_step` has the order of the steps.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from datetime import UTC
 
 from chaosd.actions import facts_of
@@ -44,7 +51,6 @@ from chaosd.ledger.worker import SIGKILLED, Hang
 from chaosd.text import as_sentence, listed, several
 
 WAIT = "Next: wait for the result."
-_NO_RESULT = "The test has no result"
 _REPEAT_ALONE = "repeat the test while no other one runs"
 _FIND_EVICTOR = (
     "Next: find out what removed the pods that chaosd didn't evict. The Events of their namespaces,"
@@ -57,12 +63,15 @@ _LET_JOBS_FINISH = (
 
 
 def step_to_explain(target: str) -> str:
-    """The next step after a refusal. Its cause may be over, as after a slow API server."""
+    """Give the next step after a refusal. Its cause may be over, as after a slow API server."""
     return f"Next: try again. If that fails too, see what blocks it: chaosd explain {target}"
 
 
 def step_after_denial(answer: str) -> str | None:
-    """The next step if the API server's ``answer`` is a denial, which ``explain`` can't foresee."""
+    """Give the next step if the API server's ``answer`` is an admission denial; else None.
+
+    ``chaosd explain`` can't foresee a denial, so the usual step wouldn't help.
+    """
     if denier := find_denier(answer):
         return (
             f"Next: ask the owner of the {denier} when it allows this. Until then, each attempt may"
@@ -72,21 +81,21 @@ def step_after_denial(answer: str) -> str | None:
 
 
 def describe_next_step(kill: Kill, assessment: Assessment, workload: str) -> str:
-    """Say what to do next, in one step.
-
-    It names any workload other than the headline's ``workload``.
-    """
-    step = _choose_step(kill, assessment, workload)
-    # These two words alone leave a newcomer in doubt.
-    if assessment.outcome.has_passed and assessment.caveats:
+    """Write the line with the next step. It first explains a result that is no pass or failure."""
+    step, outcome = _choose_step(kill, assessment, workload), assessment.outcome
+    # The headline's word alone would leave a newcomer in doubt whether the workload passed.
+    if outcome.has_passed and assessment.caveats:
         return f"{NEITHER}. {step}"
-    opening = {Outcome.RECOVERED: NEITHER, Outcome.UNMEASURED: _NO_RESULT}.get(assessment.outcome)
-    fixes = fixes_after(assessment) if opening else ()
+    if outcome not in (Outcome.RECOVERED, Outcome.UNMEASURED):
+        return step
+    fixes = fixes_after(assessment)
+    # Nothing has failed, so a fix needs its reason.
     if fixes and not _is_doubted(fixes[0], assessment):
+        opening = NEITHER if outcome is Outcome.RECOVERED else "The test has no result"
         whose = "" if fixes[0].workload == workload else f" in {fixes[0].workload}"
         problem = facts_of_weakness(fixes[0].code).problem
         return f'{opening}, but chaosd found a weakness{whose}: "{problem}". {step}'
-    if assessment.outcome is Outcome.RECOVERED:
+    if outcome is Outcome.RECOVERED:
         is_calm = not (_has_warning(kill) or _find_hurt_by_drain(kill, assessment))
         return f"{describe_recovery(kill, assessment, is_calm=is_calm)} {step}"
     return step
@@ -99,6 +108,7 @@ def describe_step_briefly(kill: Kill, assessment: Assessment, workload: str) -> 
     if fixes := fixes_after(assessment):
         if _is_doubted(fixes[0], assessment):
             return "Repeat the test."
+        # If a caller stayed on a frozen pod, it is the caller that has to change.
         changed = fixes[0].caller or fixes[0].workload
         key = WorkloadKey.parse(changed)
         where = "" if changed == workload else f" in {key.namespace or key.kind}/{key.name}"
@@ -115,13 +125,16 @@ def describe_step_briefly(kill: Kill, assessment: Assessment, workload: str) -> 
 
 
 def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
+    """Choose the one step for a result. The first case that applies wins."""
     outcome = assessment.outcome
+    # Its pod left the node during a drain, but chaosd didn't evict it.
     if workload in kill.left and workload not in kill.workloads:
         return _FIND_EVICTOR
     if outcome is Outcome.PENDING:
         return WAIT
     if kill.unclear and (step := step_after_denial(kill.why)):
         return step
+    # The drain got no further than the node's taint.
     if kill.action == TAINT:
         return step_to_explain(kill.workload)
     if _needs_test_alone(assessment):
@@ -131,6 +144,7 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
         return _describe_fix(kill, assessment, fixes, workload)
     if outcome is Outcome.UNMEASURED and (assessed := assessment.deciding):
         return _step_to_measure(assessed)
+    # A workload isn't judged if it failed only while another one was down with the dead node.
     excused = find_excused(kill, assessment)
     dependency = excused.get(workload)
     if workload == kill.workload and outcome is Outcome.INCONCLUSIVE:
@@ -143,7 +157,7 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
 
 
 def _is_doubted(fix: Fix, assessment: Assessment) -> bool:
-    """Whether the fix is for errors in real traffic that a retest has yet to confirm."""
+    """Whether a fix is for errors in real traffic that a retest has yet to confirm."""
     return assessment.outcome is Outcome.UNMEASURED and facts_of_weakness(fix.code).needs_repeat
 
 
@@ -158,6 +172,8 @@ def _needs_test_alone(assessment: Assessment) -> bool:
 
 
 def _step_after_pass(kill: Kill, assessment: Assessment, workload: str) -> str:
+    """Give the step for a kill that failed nothing and has no fix: usually, what to test next."""
+    # The only caveat is that a partial drain lost pods that it was to leave alone.
     if assessment.caveats == {Caveat.PODS_LEFT}:
         return _FIND_EVICTOR
     if assessment.caveats:
@@ -173,12 +189,18 @@ def _step_after_pass(kill: Kill, assessment: Assessment, workload: str) -> str:
     has_workloads = any(has_callers(kill, name) for name in assessment.workloads)
     if not (has_workloads or assessment.blind_spots):
         return "No workload was tested. Repeat the test on a node that runs some."
-    sentences = [*_introduce_untested(kill, assessment)]
+    # First say whether there is anything to do, besides testing more.
+    workers = (assessed.worker for assessed in assessment.workloads.values())
+    if any(worker and worker.hang is Hang.NO_PROBE for worker in workers):
+        sentences = ["Consider a liveness probe that fails when it hangs."]
+    else:
+        sentences = [*describe_worth(kill, assessment, has_warning=_has_warning(kill))]
     if assessment.blind_spots:
         sentences += describe_untested(assessment, workload)
     elif facts_of(kill.kind.action).is_graceful:
         sentences.append(f"chaosd can't test {OPEN_CONNECTIONS}.")
     if warning := warn_of_open_connections(kill, assessment):
+        # A command must end the line, so that it can be copied.
         has_command = assessment.blind_spots and find_worst_blind_spot(assessment).command
         sentences.insert(-1 if has_command else len(sentences), warning)
     return " ".join(sentences) or "chaosd has no further test to suggest."
@@ -189,27 +211,24 @@ def _find_hurt_by_drain(kill: Kill, assessment: Assessment) -> WorkloadAssessmen
 
     A drain doesn't follow how each pod stops, so it can't name the weakness.
     """
-    drained = assessment.workloads.values() if kill.planned and not kill.shown.without_drain else ()
-    hurt = (each for each in drained if each.checks.result.failed and not each.witnessed)
-    return max(hurt, key=lambda each: each.checks.result.failed, default=None)
-
-
-def _introduce_untested(kill: Kill, assessment: Assessment) -> Iterable[str]:
-    """Say whether there is anything to do, besides testing more."""
-    workers = (assessed.worker for assessed in assessment.workloads.values())
-    if any(worker and worker.hang is Hang.NO_PROBE for worker in workers):
-        return ["Consider a liveness probe that fails when it hangs."]
-    return describe_worth(kill, assessment, has_warning=_has_warning(kill))
+    if not kill.planned or kill.shown.without_drain:  # only the kill of a node has `planned`
+        return None
+    drained = assessment.workloads.values()
+    hurt = [
+        assessed for assessed in drained if assessed.checks.result.failed and not assessed.witnessed
+    ]
+    return max(hurt, key=lambda assessed: assessed.checks.result.failed, default=None)
 
 
 def _has_warning(kill: Kill) -> bool:
-    """Whether another line of the result names a problem."""
+    """Whether another line of the result names a problem, so that this one mustn't reassure."""
     drain = kill.shown.partial_drain
     has_forecast = drain and any(describe_full_drain(drain))
     return bool(has_forecast or list_unexplained(kill.shown) or kill.shown.hung)
 
 
 def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], workload: str) -> str:
+    """Give the first fix, mention any others, and end with the command that has the details."""
     fix = fixes[0]
     label = "Fix" if fix.remedy else "Next"
     if fix.caller:
@@ -224,11 +243,13 @@ def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], work
     if others := {other.workload for other in fixes} - {fix.workload, workload}:
         hit = (assessed for name, assessed in assessment.workloads.items() if name in others)
         step += f" chaosd also found problems in {name_worst_first(hit)}."
+    # chaosd is still waiting for the workload, and its status says why.
     if fix.code in (NOT_RECOVERED, NO_CAPACITY) and kill.ended is None:
         return f"{step} Details: chaosd status"
     namespace = WorkloadKey.parse(fix.workload).namespace
     is_system = namespace == SYSTEM_NAMESPACE and fix.workload != kill.shown.cluster_dns
-    if not namespace or is_system:  # the report doesn't list it
+    # The report has no entry for a node, etcd, or a workload of kube-system except cluster DNS.
+    if not namespace or is_system:
         return f"{step} Details: chaosd history {workload} --verbose"
     label = "Get the patch" if fix.is_yaml else "Details"
     return f"{step} {label}: chaosd report {fix.workload}"
@@ -237,7 +258,8 @@ def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], work
 def _advise(fix: Fix, assessed: WorkloadAssessment) -> str:
     """Spell out a fix for a reader who has only this result."""
     facts = facts_of_weakness(fix.code)
-    is_sudden = assessed.without_drain and fix.code == ALL_PODS_ON_NODE  # no budget helps then
+    # The general advice doesn't fit a node that died: no disruption budget helps then.
+    is_sudden = assessed.without_drain and fix.code == ALL_PODS_ON_NODE
     if (facts.has_short_remedy or is_sudden) and fix.remedy:
         return fix.remedy
     worker = assessed.checks.main.result.worker
@@ -248,11 +270,12 @@ def _advise(fix: Fix, assessed: WorkloadAssessment) -> str:
 
 
 def _step_to_measure(assessed: WorkloadAssessment) -> str:
-    if assessed.witnessed and assessed.witnessed.fault is WitnessFault.UNFINISHED:
-        return "Next: repeat the test."
-    if assessed.witnessed and (
-        why_incomplete(assessed.witnessed) or assessed.witnessed.is_safe is False
-    ):
-        command = f"chaosd explain {assessed.workload}"
-        return f"Next: check that its witness works, and repeat the test. Details: {command}"
+    """Say what would give a result for a workload that was not measured."""
+    if witnessed := assessed.witnessed:
+        # A drain ended before it evicted the old primary. The witness itself is fine.
+        if witnessed.fault is WitnessFault.UNFINISHED:
+            return "Next: repeat the test."
+        if why_incomplete(witnessed) or witnessed.is_safe is False:
+            command = f"chaosd explain {assessed.workload}"
+            return f"Next: check that its witness works, and repeat the test. Details: {command}"
     return f"Next: {CombinedWording(assessed.checks).step_to_measure or REPEAT}."

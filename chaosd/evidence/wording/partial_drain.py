@@ -1,7 +1,9 @@
-"""The words for a partial drain, whose pass must not be taken for that of a full one.
+"""The sentences for a partial drain, whose pass must not be taken for that of a full one.
 
-For example: "moved 14 of 20 pods", and "A full drain would leave shop/Deployment/mail without a
-Ready pod."
+A *partial drain* evicts only some of a node's pods, and leaves the others alone. Before it begins,
+chaosd records a ``PartialDrain``: how many pods a full drain would evict, and what it would run
+into. Results, dry runs and ``chaosd explain`` show both with these words. For example: "moved 14 of
+20 pods", and "A full drain would leave shop/Deployment/mail without a Ready pod."
 """
 
 from collections.abc import Iterator
@@ -12,16 +14,19 @@ from chaosd.text import several
 
 
 def count_moved(drain: PartialDrain, moved: int) -> str:
-    """Count the pods that move, as in "14 of 20 pods"."""
+    """Count the pods that move, as in "14 of 20 pods". If the total wasn't recorded, "14 pods"."""
     return f"{moved} of {several(drain.pods, 'pod')}" if drain.pods else several(moved, "pod")
 
 
 def describe_moves(kill: Kill, drain: PartialDrain) -> str:
     """Say in a phrase what a partial drain did. A pod has moved once it is Ready elsewhere."""
+    # `others` has the evicted pods by workload. An unclear kill may have evicted none.
     evicted = 0 if kill.unclear else sum(map(len, kill.others.values()))
+    # If nobody recorded what became of the pods, all evicted ones count as moved.
     moved = sum(kill.fate_of(name).moved for name in kill.others) if kill.node_pods else evicted
     if moved >= evicted:
         return f"moved {count_moved(drain, evicted)}"
+    # Until the verdict on the recovery, more pods may still move.
     outcome = f", and {moved or 'none'} of them moved" if kill.verdict else ""
     return f"evicted {count_moved(drain, evicted)}{outcome}"
 
@@ -36,8 +41,11 @@ def describe_full_drain(drain: PartialDrain) -> Iterator[str]:
 
 
 def _name(workloads: SomeWorkloads) -> str:
-    if not workloads.names:
+    """Name the few workloads whose names were stored, and count the rest."""
+    names = workloads.names
+    if not names:
         return several(workloads.count, "workload")
-    more = workloads.count - len(workloads.names)
-    *first, last = (*workloads.names, f"{more} more") if more > 0 else workloads.names
+    if workloads.count > len(names):
+        names += (f"{workloads.count - len(names)} more",)
+    *first, last = names
     return f"{', '.join(first)} and {last}" if first else last

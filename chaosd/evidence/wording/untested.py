@@ -1,7 +1,12 @@
 """Tells the reader of a pass what wasn't tested and how to test it, so that they don't overrate it.
 
+Each way to measure a kill has *blind spots*: test connections, for example, can't show lost data. A
+kill's ``Assessment`` lists them for each workload, each with the step that would test it if there
+is one. This module chooses the most important for the last line of a result, and words single ones
+for the report. Only that one gets a step, so that the reader has one thing to do.
+
 For example: "Not tested: whether it lost data. To test that, run a client that writes and reads
-back (a witness)". Only the most important blind spot gets a step.
+back (a witness)".
 """
 
 from collections.abc import Iterator
@@ -34,49 +39,44 @@ _QUESTIONS = {
 
 
 def find_worst_blind_spot(assessment: Assessment) -> BlindSpot:
-    """Choose the most important blind spot.
-
-    Data comes first, then those of the deciding workload, since they limit the outcome. Whether
-    it answers real requests at all matters more than those in flight.
-    """
+    """Choose the most important blind spot of a kill, which must have at least one."""
+    # The spots of the workload that decided the outcome come first, since they limit it.
     deciding = assessment.deciding
     own = deciding.coverage.blind_spots if deciding else ()
     spots = (*own, *assessment.blind_spots)
-    worst = min(spots, key=lambda spot: spot.code is not Blind.DATA)
-    if worst.code not in (Blind.IN_FLIGHT, Blind.SESSIONS):
-        return worst
-    return next((spot for spot in spots if spot.code is Blind.REQUESTS), worst)
+    # Unchecked data outranks them, whichever workload has it.
+    worst = next((spot for spot in spots if spot.code is Blind.DATA), spots[0])
+    # Whether real requests are answered at all matters more than those in flight, or sessions.
+    if worst.code in (Blind.IN_FLIGHT, Blind.SESSIONS):
+        return next((spot for spot in spots if spot.code is Blind.REQUESTS), worst)
+    return worst
 
 
 def describe_untested(assessment: Assessment, workload: str) -> Iterator[str]:
-    """Yield sentences on the most important blind spot and how to test it, and then on the rest.
+    """Yield sentences on the most important blind spot and how to test it, and on the rest.
 
-    A command is the only step, and comes last, so that it can be copied.
+    ``workload`` is the one in the result's headline. Any other is named.
     """
     worst = find_worst_blind_spot(assessment)
-    whose = "" if worst.workload == workload else f" for {worst.workload}"
+    other_names = {spot.workload for spot in assessment.blind_spots} - {worst.workload, workload}
+    others = [assessed for name, assessed in assessment.workloads.items() if name in other_names]
+    without_pass = [assessed for assessed in others if assessed.outcome is not Outcome.SURVIVED]
+    # A command, which names a page to request, is the only step. It comes last, to be copied.
     if worst.command:
-        yield from _describe_others(assessment, worst, workload)
+        if without_pass:
+            yield f"{name_worst_first(without_pass)} got no pass either."
         users = "users" if worst.workload == workload else f"the users of {worst.workload}"
         yield f"To test what {users} get, name a page that they request: {worst.command}"
         return
+    whose = "" if worst.workload == workload else f" for {worst.workload}"
     yield f"Not tested{whose}: {spell_out(worst)}."
     yield from describe_how_to_test(worst)
     rest = [spot for spot in assessment.blind_spots if spot != worst]
     if same := [spell_out(spot) for spot in rest if spot.workload == worst.workload]:
         yield f"Also not tested: {'; '.join(same)}."
-    yield from _describe_others(assessment, worst, workload)
-
-
-def _describe_others(assessment: Assessment, worst: BlindSpot, workload: str) -> Iterator[str]:
-    others = {spot.workload for spot in assessment.blind_spots} - {worst.workload, workload}
-    hit = [assessed for name, assessed in assessment.workloads.items() if name in others]
-    if worst.command:
-        if without_pass := [each for each in hit if each.outcome is not Outcome.SURVIVED]:
-            yield f"{name_worst_first(without_pass)} got no pass either."
-    elif any(assessed.outcome is not Outcome.SURVIVED for assessed in hit):
-        yield f"chaosd didn't fully test {name_worst_first(hit)} either."
-    elif hit:
+    if without_pass:
+        yield f"chaosd didn't fully test {name_worst_first(others)} either."
+    elif others:
         yield "To see what wasn't tested in the other workloads, run: chaosd report"
 
 

@@ -1,12 +1,16 @@
-"""What the wording of a check has to provide, so that all outputs can quote it.
+"""The interface through which all outputs get the sentences for a check of a kill.
 
-A check decides with figures and codes. People read those in chat messages, the report and the
-status page. All of them quote one clause, the ``cost``, so that they can't disagree:
+A *check* judges one view of a kill, and answers with figures and codes. Each workload that was hit
+has one *main* check, such as chaosd's test requests to its Service. It may have *additional* ones,
+such as requests through its load balancer, and a *witness*, the owner's own test client. Each check
+has a subclass here that words it. Messages, the report and the status page all quote the same
+clause, the ``cost``, so that they can't disagree:
 
     in a result:    9 of 160 test connections failed, over 1.6 s
     in the report:  did not keep serving: 9 of 160 test connections to Service web failed, ...
 
-The second line is the ``outcome``, the cost ``in_full``, and any ``details``.
+The second line is the ``outcome``, the cost ``in_full``, and any ``details``. A check that neither
+passed nor failed is *not measured*, and gets a reason and a next step instead.
 """
 
 from abc import ABC, abstractmethod
@@ -24,6 +28,7 @@ from chaosd.ledger.shown import CheckCause
 from chaosd.ledger.witnessed import Witnessed
 
 REPEAT = "repeat the test, and fix that cause if it comes back"
+"""The next step for a kill that wasn't measured, if chaosd knows no better one."""
 CHECK_CPU = "check chaosd's CPU request and the API server's latency, and repeat the test"
 _STEPS: dict[CheckCause | None, str] = {
     CheckCause.TURNED_OFF: "turn the check on, and repeat the test",
@@ -39,6 +44,7 @@ _STEPS: dict[CheckCause | None, str] = {
     ),
     CheckCause.LATE_KUBELET: "check the load on the pod's node, and repeat the test",
 }
+"""What to do next, by the cause for which a check has no result."""
 
 
 @dataclass(frozen=True)
@@ -48,26 +54,30 @@ class CheckWording[Main: Check](ABC):
     check: Main
 
     measures: ClassVar[str] = "serving"
-    """What the check judges, to precede "not measured"."""
+    """What the check judges, in words that precede "not measured"."""
     tells_recovery: ClassVar[bool] = True
-    """Whether a result adds the recovery time. Beside some figures, it would mislead."""
+    """Whether a result adds the recovery time. Beside some figures, that would mislead."""
     needs_subject: ClassVar[bool] = False
     """Whether :attr:`missing_outcome` begins with a verb, so that it is no clause without "it"."""
 
     @abstractmethod
     def outcome(self, *, is_proof: bool) -> str:
-        """Say that it passed or failed, in a phrase that follows the workload's name."""
+        """Give the result in a phrase that follows the workload's name, such as "kept serving".
+
+        ``is_proof``: the workload has survived, so the phrase may claim that users were served.
+        """
 
     @abstractmethod
     def cost(self, *, in_full: bool = False) -> str:
-        """Give the figures of a check that has a result, in a clause.
+        """Give the figures of a check that passed or failed, in a clause.
 
-        ``in_full``: other clauses stand around it, and there is room for names and counts.
+        ``in_full`` asks for the report's long form: other clauses stand around it, and there is
+        room for names and counts.
         """
 
     @abstractmethod
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
-        """Yield what the check saw when, and what it could not see."""
+        """Yield the check's rows for the timeline on a kill's page, and what it could not see."""
 
     def details(self) -> Iterator[str]:
         """Yield clauses with further figures, which hold even without a result."""
@@ -75,51 +85,52 @@ class CheckWording[Main: Check](ABC):
 
     @property
     def has_figures(self) -> bool:
-        """Whether its figures are worth a place in the report, even after a pass."""
+        """Whether the check's figures are worth a place in the report, even after a pass."""
         return True
 
     def describe_recovery(self, seconds: str) -> str:
-        """Say how long the recovery took, in a clause that follows its :meth:`cost`."""
+        """Say how long the recovery took, in a clause that follows the :meth:`cost`."""
         return f"it was Ready again in {seconds}"
 
     def first_aid(self, victim: str) -> str | None:
-        """What to do at once about the ``namespace/name`` of a pod that failed, if anything."""
+        """Say what to do at once about a pod (``namespace/name``) that failed; None if nothing."""
         return None
 
     # Beside other views of the same kill
 
     def cost_after_others(self, *, is_covered: bool) -> str | None:
-        """Its :meth:`cost` as a sentence after that of additional checks, if it adds anything.
+        """Word the :meth:`cost` to follow that of additional checks; None if it adds nothing.
 
-        ``is_covered``: they say enough, unless this check saw something wrong.
+        ``is_covered``: the additional checks say enough, unless this check saw something wrong.
         """
         return f"Besides, {self.cost()}" if self.check.is_measured else None
 
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
-        """Its :meth:`cost`, unless the witness's figures say as much."""
+        """Word the :meth:`cost` to follow a witness's figures; None if those say as much."""
         return self.cost()
 
     @property
     def gap_beside_witness(self) -> str | None:
-        """A clause for a check that has no result, if a witness can't make up for that."""
+        """A clause for this check's missing result; None if a witness makes up for it."""
         return None
 
     # Without a result
 
     @property
     def no_result(self) -> str:
-        """What is unknown, in a clause that the reason follows."""
+        """A clause on what is unknown. A result adds a colon and the reason."""
         return f"{self.measures} not measured"
 
     @property
     def why_unmeasured(self) -> str:
         """Why the check has no result."""
         check = self.check
+        # A check that was never stored has no reason of its own.
         return check.result.why or explain_missing_check(check.kind, check.shown).why
 
     @property
     def missing_outcome(self) -> str:
-        """What stands in place of the :meth:`outcome` and the cost."""
+        """The report's phrase in place of the :meth:`outcome` and the cost, with the reason."""
         return f"{self.measures} not measured: {self.why_unmeasured}"
 
     @property
@@ -132,7 +143,10 @@ class CheckWording[Main: Check](ABC):
             return step
         if check.result.was_slow:
             return CHECK_CPU
-        return None if check.result.why else explain_missing_check(check.kind, check.shown).step
+        # The check ran and gave a reason, but no step is known for that reason.
+        if check.result.why:
+            return None
+        return explain_missing_check(check.kind, check.shown).step
 
 
 @dataclass(frozen=True)
@@ -142,33 +156,37 @@ class AdditionalWording[Additional: AdditionalCheck](ABC):
     check: Additional
 
     covers_main: ClassVar[bool] = True
-    """Whether its cost says enough if the main check saw nothing wrong."""
+    """Whether a result may leave out the main check's cost, if that check saw nothing wrong."""
     sees_failures: ClassVar[bool] = True
-    """Whether it can see that a request failed. If not, no output may say so on its account."""
+    """Whether the check can see that a request failed. If not, no output may say "did not keep
+    serving" on its account."""
 
     @abstractmethod
     def cost(self, *, in_full: bool = False) -> str | None:
-        """Give its figures in a clause, as :meth:`CheckWording.cost` does; None if it has none."""
+        """Give the check's figures in a clause; None if it has nothing to tell.
+
+        ``in_full`` asks for the report's long form.
+        """
 
     @abstractmethod
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
-        """Yield what the check saw when, and what it could not see."""
+        """Yield the check's rows for the timeline on a kill's page, and what it could not see."""
 
     @property
     def has_figures(self) -> bool:
-        """Whether its figures are worth a place in the report, even after a pass."""
+        """Whether the check's figures are worth a place in the report, even after a pass."""
         return self.check.result.effect is not Effect.UNCHECKED
 
     @property
     def has_whole_cost(self) -> bool:
-        """Whether the main check's cost would add nothing to its own."""
+        """Whether a result that this check decided leaves out the main check's cost."""
         return False
 
     def describe_errors(self) -> str | None:
-        """Name its failed tries for a kill that is not measured; None if there were none."""
+        """Count the check's failed requests, for a kill that is not measured; None if none did."""
         return None
 
     @property
     def step_to_measure(self) -> str | None:
-        """What to do if it leaves a kill without a result; None to repeat the test."""
+        """What to do if this check leaves a kill without a result; None to repeat the test."""
         return None

@@ -1,8 +1,13 @@
-"""Tells an owner what a dead node cost, both before Kubernetes noticed it and afterwards.
+"""The sentences on what a dead node cost one workload, before and after Kubernetes noticed it.
+
+When chaosd reboots or terminates a machine without a drain, its pods stay in their Services until
+Kubernetes notices. chaosd's test requests to those pods fail whatever the owner does, so that time
+is *excused*, and only the rest is judged. But a pass that hid the excused time would mislead. So
+this class puts it before the usual words of the Service check (``ServingWording``), in results, the
+report and the timeline on a kill's page.
 
 For example: "157 of 480 test requests to /orders failed for 48 s, until Kubernetes noticed the dead
-node. After that, none of 150 test requests to /orders failed." Only the second part is judged, but
-a pass that hid the first would mislead.
+node. After that, none of 150 test requests to /orders failed."
 """
 
 from collections.abc import Iterator
@@ -29,6 +34,7 @@ _STEPS: dict[CheckCause | None, str] = {
     ),
     CheckCause.UNNOTICED: "give the policy a longer deadline, and repeat the test",
 }
+"""What to do next, by the cause for which the check has no result."""
 
 
 class DeadNodeWording(ServingWording):
@@ -36,20 +42,25 @@ class DeadNodeWording(ServingWording):
 
     @property
     def _dead(self) -> DeadPods:
+        """The figures of the excused time; all zero if none were stored."""
         return self.check.result.dead or DeadPods()
 
     @override
     def outcome(self, *, is_proof: bool) -> str:
+        """Give the result in a phrase that follows the workload's name."""
         could_fail = is_proof or self.check.could_have_failed
+        # Requests failed in the excused time, so "kept serving" would be false.
         if could_fail and self._dead.failed and self.check.result.served is Served.YES:
             return "served again in time"
         return super().outcome(is_proof=is_proof)
 
     @override
     def cost(self, *, in_full: bool = False) -> str:
+        """Give the figures of the excused time, and then those that were judged."""
         judged, dead = super().cost(in_full=in_full), self._dead
         if isinstance(self.check, DeadNodeCheck) and self.check.has_failed_to_the_end:
             judged += ", and they still failed when the test ended"
+        # chaosd sent nothing, and only read the EndpointSlices. Real requests still met dead pods.
         if self.check.basis is Basis.ENDPOINTS and dead.noticed and not dead.failed:
             late = f"Kubernetes took up to {in_seconds(dead.noticed)} to notice the dead node"
             return f"{judged}; {late}, and sent requests to dead pods meanwhile"
@@ -58,6 +69,7 @@ class DeadNodeWording(ServingWording):
         return f"{self._describe_excused()}{'; after' if in_full else '. After'} that, {judged}"
 
     def _describe_excused(self) -> str:
+        """Count the test requests that failed until Kubernetes noticed the dead node."""
         dead = self._dead
         tries = describe_tries(replace(self.check.result, tries=dead.tries))
         lasting = f" for {in_seconds(dead.seconds)}" if dead.seconds else ""
@@ -66,7 +78,7 @@ class DeadNodeWording(ServingWording):
 
     @override
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
-        # A witness keeps its connection, and may never have used a dead pod.
+        # A witness (the owner's test client) keeps its connection, and may have used no dead pod.
         return self.cost() if self._dead.failed else super().cost_beside_witness(witnessed)
 
     @property
@@ -78,13 +90,17 @@ class DeadNodeWording(ServingWording):
     @override
     def why_unmeasured(self) -> str:
         why = super().why_unmeasured
-        is_told = self.check.result.cause is CheckCause.BEYOND_SHARE or not self._dead.failed
-        return why if is_told else f"{why} ({self._describe_excused()})"
+        # The reason for BEYOND_SHARE is about those very failures: too many for the dead pods.
+        if self.check.result.cause is CheckCause.BEYOND_SHARE or not self._dead.failed:
+            return why
+        return f"{why} ({self._describe_excused()})"
 
     @property
     @override
     def step_to_measure(self) -> str | None:
+        """What to do about a check that neither passed nor failed; None to repeat the test."""
         result = self.check.result
+        # Nothing was sent, so the step is what would let chaosd send requests.
         if result.method is Method.ENDPOINTS:
             if result.cause in BEYOND_ENDPOINTS:
                 return BEYOND_ENDPOINTS[result.cause].text()
@@ -94,6 +110,7 @@ class DeadNodeWording(ServingWording):
 
     @override
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
+        """Yield rows for the excused time, and then those of the Service check."""
         dead, name = self._dead, self.check.workload
         if dead.failing:
             marks = (Mark(Shape.FAILING, *dead.failing),)
@@ -103,6 +120,7 @@ class DeadNodeWording(ServingWording):
         if dead.noticed is not None:
             label = f"Dead pods left the Service of {name}"
             yield Row("noticed", label, by_time(dead.noticed), point(dead.noticed))
+        # Two rows of failed requests need labels that tell them apart.
         has_two_rows = dead.failing and self.check.basis is not Basis.ENDPOINTS
         for entry in super().timeline(context):
             if has_two_rows and isinstance(entry, Row) and entry.code == "requests":

@@ -1,6 +1,12 @@
-"""Tells an owner for how long their workload had no leader, and who took over.
+"""The sentences on how long a workload had no leader after chaosd killed it, and who took over.
 
-For example: "it had no leader for 17 s (the limit is 35 s), until web-1 took over".
+The leader is known by a Lease, or by a label on its pod. ``FailoverCheck`` compares the time
+without a leader with a limit, and this class words that for results, the report and the timeline on
+a kill's page. For example: "it had no leader for 17 s (the limit is 35 s), until web-1 took over".
+
+One case has no failover to time: a crashed pod keeps the leader's label throughout
+(``is_label_stale``). chaosd then knows only when that pod was Ready again, and the words must not
+claim that it led.
 """
 
 import math
@@ -45,10 +51,12 @@ class FailoverWording(CheckWording[FailoverCheck]):
 
     @property
     def _failover(self) -> Failover:
+        """The stored figures, in seconds since the kill; empty if there are none."""
         return self.check.shown.failover or Failover()
 
     @override
     def outcome(self, *, is_proof: bool) -> str:
+        """Give the result in a phrase that follows the workload's name."""
         if self._failover.is_label_stale and self._failover.seconds is not None:
             return "had no failover to time"
         if self.check.result.served is Served.NO:
@@ -57,12 +65,14 @@ class FailoverWording(CheckWording[FailoverCheck]):
 
     @override
     def cost(self, *, in_full: bool = False) -> str:
+        """Give the time without a leader, and its limit. ``in_full`` is the report's form."""
         failover = self._failover
         limit = f"(the limit is {failover_limit(failover):g} s)"
         if failover.is_label_stale and failover.seconds is not None:
             ready = f", and was Ready after {in_seconds(failover.seconds)} {limit}"
             if in_full:
                 return _KEPT_LABEL + ready
+            # The time until it was Ready is only worth telling if it failed the kill.
             has_failed = self.check.result.served is Served.NO
             return f"there was no failover to time: {_KEPT_LABEL}{ready if has_failed else ''}"
         cost = f"it {_describe_gap(failover)} {limit}"
@@ -72,6 +82,7 @@ class FailoverWording(CheckWording[FailoverCheck]):
 
     @override
     def details(self) -> Iterator[str]:
+        """Yield the report's clauses on where the limit comes from, and on a late handover."""
         failover = self._failover
         if not self.check.is_measured:
             return
@@ -79,11 +90,13 @@ class FailoverWording(CheckWording[FailoverCheck]):
             yield f"its Lease lasts {failover.lease:g} s"
         else:
             yield f"the policy's tolerance is {failover.tolerance:g} s"
+        # It went on renewing its Lease, as during a preStop hook.
         if failover.kept >= 1:
             yield f"the old leader led for {in_seconds(failover.kept)} after the kill"
 
     @override
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
+        """Yield the row "New leader", or a note on why the new leader wasn't seen."""
         result = self.check.result
         if not self.check.is_measured:
             yield Unmeasured("the new leader", result.why or context.no_result)
@@ -95,6 +108,7 @@ class FailoverWording(CheckWording[FailoverCheck]):
             yield self._leader_row(context, Tone.GOOD)
 
     def _leader_row(self, context: TimelineContext, tone: Tone) -> Row:
+        """Build the row that shows when there was a leader again, as exactly as that is known."""
         failover = self._failover
         note = as_sentence("; ".join((self.cost(in_full=True), *self.details())))
         row = Row("leader", "New leader", "not seen", (), tone, note)
@@ -106,7 +120,8 @@ class FailoverWording(CheckWording[FailoverCheck]):
         if origin is None:
             return replace(row, when="no time recorded")
         at = origin + failover.seconds
-        if facts.ends_container:  # all that is stored of its time is the confirmation
+        # Of a crash, only the time of its confirmation is stored, so `at` is an upper bound.
+        if facts.ends_container:
             marks = (Mark(Shape.SOMETIME, failover.seconds, at), *point(at))
             return replace(row, when=f"by {whole_seconds(math.ceil(at))}", marks=marks)
         return replace(row, when=f"about {whole_seconds(at)}", marks=point(at))
@@ -118,7 +133,9 @@ class FailoverWording(CheckWording[FailoverCheck]):
 
     @override
     def cost_beside_witness(self, witnessed: Witnessed) -> str | None:
+        """Say what the figures of a witness (the owner's test client) don't show; else None."""
         failover = self._failover
+        # The witness has timed the outage. The gap is news only if it was clearly longer.
         if not failover.is_label_stale and seconds_leaderless(failover) > witnessed.outage + SLACK:
             return self.cost()
         return "no other pod took over" if self.check.has_same_leader else None
@@ -140,12 +157,13 @@ class FailoverWording(CheckWording[FailoverCheck]):
 
 
 def describe_leaderless(failover: Failover | None) -> str | None:
-    """Say for how long a workload "had no leader"; None if that was not measured."""
+    """Give a phrase such as "had no leader for 17 s"; None if no failover was timed."""
     if failover is None or check_failover(failover).served is Served.NOT_MEASURED:
         return None
     return None if failover.is_label_stale else _describe_gap(failover)
 
 
 def _describe_gap(failover: Failover) -> str:
+    # No new leader was seen, so the time is a minimum.
     more = "over " if failover.seconds is None else ""
     return f"had no leader for {more}{in_seconds(seconds_leaderless(failover))}"

@@ -1,4 +1,9 @@
-"""Tells an owner what test requests met at their load balancer while a pod was evicted.
+"""The sentences on what test requests met at a workload's load balancer while a pod was evicted.
+
+The *front door* is a load balancer or Ingress through which chaosd sends test requests, besides
+those to the Service. A balancer can go on using a pod that has stopped, so ``FrontDoorCheck`` can
+fail a kill that passed at the Service. This class words its figures (``door``) for results, the
+report and the timeline on a kill's page.
 
 For example: "41 of 300 test requests through Ingress web failed, over 9.0 s".
 """
@@ -24,33 +29,43 @@ class FrontDoorWording(AdditionalWording[FrontDoorCheck]):
 
     @override
     def cost(self, *, in_full: bool = False) -> str | None:
+        """Count the failed requests; None if there is nothing to tell.
+
+        The report's long form (``in_full``) adds slow requests, and the limits of the result.
+        """
         door = self.check.door
+        cost = self._describe_failed()
         if in_full:
-            return self._describe_failed() + self._explain_in_full() if door.tries else None
+            if not door.tries:
+                return None
+            if door.slow:
+                cost += f", and {door.slow:,} took about a second or more"
+            if door.served is Served.YES:
+                # The more pods share the requests, the longer a stopped one can go without any.
+                return f"{cost} (stopping up to {door.pods / 2:g} s too early could be missed)"
+            return (
+                cost if door.served is Served.NO else f"{cost}, which is inconclusive: {door.why}"
+            )
         if not (self.check.is_door_measured or door.failed):
             return None
-        cost = self._describe_failed()
         if door.served is Served.NO:
+            # A status is only stored if it isn't a balancer's usual 502, 503 or 504.
             return f"{cost} (most with status {door.status})" if door.status else cost
+        # The readiness path of a stopping pod may fail on purpose, so a count would mislead.
         if door.cause is DoorCause.READINESS_PATH:
             return f"for test requests through {door.route}, {door.why}"
         return f"{cost}, for an unknown reason" if door.failed else cost
 
     def _describe_failed(self, *, is_timed: bool = True) -> str:
+        """Count the failed requests. Their duration is only given if they failed the check."""
         door = self.check.door
         requests = f"{several(door.tries, 'test request')} through {door.route}"
         seconds = door.seconds if is_timed and door.served is Served.NO else 0.0
         return describe_failed(door.failed, requests, seconds)
 
-    def _explain_in_full(self) -> str:
-        door = self.check.door
-        slow = f", and {door.slow:,} took about a second or more" if door.slow else ""
-        if door.served is Served.YES:
-            return f"{slow} (stopping up to {door.pods / 2:g} s too early could be missed)"
-        return slow if door.served is Served.NO else f"{slow}, which is inconclusive: {door.why}"
-
     @override
     def timeline(self, context: TimelineContext) -> Iterator[Entry]:
+        """Yield a row with the bursts of failures, or a note on why nothing was sent."""
         door = self.check.door
         if door.tried is None:
             yield Unmeasured("requests through its load balancer", door.why or context.no_result)
@@ -73,12 +88,15 @@ class FrontDoorWording(AdditionalWording[FrontDoorCheck]):
 
     @override
     def describe_errors(self) -> str | None:
+        """Count the failed requests for a kill that is not measured; None if none failed."""
         return self._describe_failed(is_timed=False) if self.check.door.failed else None
 
     @property
     @override
     def step_to_measure(self) -> str | None:
+        """What to do if this check leaves the kill without a result; None to repeat the test."""
         door = self.check.door
+        # Requests failed, and the kill may or may not be the cause.
         if self.check.result.effect is Effect.DOUBTS and (door.cause or door.served is Served.NO):
             return Step.OTHER_PATH.text() if door.cause is DoorCause.READINESS_PATH else READ_LOG
         return CHECK_CPU if self.check.main.result.was_slow else None

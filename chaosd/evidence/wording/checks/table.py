@@ -1,7 +1,11 @@
-"""Finds the wording of a check, so that the checks need to know nothing of words.
+"""Finds the class that puts a check into words, so that the checks know nothing of sentences.
 
-For example, ``wording_of(check).cost()`` is "none of 240 test requests failed". A new check needs
-one row here.
+A *check* judges one view of a kill, and answers with figures and codes. Each workload has a *main*
+check, which the kind of failure selects, and may have *additional* ones, such as requests through
+its load balancer. Results, the report, messages and pages ask here for a check's *wording*. For
+example, ``wording_of(check).cost()`` is "none of 240 test requests failed".
+
+A new check needs one row here. The lookup is by exact type, so a subclass needs its own.
 """
 
 from chaosd.evidence.checks.additional import AdditionalCheck
@@ -60,5 +64,8 @@ def wording_of_additional(check: AdditionalCheck) -> AdditionalWording[Additiona
 
 
 def what_counts(kind: FailureKind) -> str:
-    """Name what is judged besides the recovery, to precede "not measured"."""
+    """Name what a kind of failure is judged by besides the recovery, such as "serving".
+
+    The words precede "not measured" in the report.
+    """
     return WORDINGS[check_types(kind)[0]].measures
