@@ -1,9 +1,10 @@
-"""Add up the kills of each workload for ``chaosd report``.
+"""Add up the kills of each workload for ``chaosd report``, the status page and the metrics.
 
-One kill says little. An owner wants to know whether a service needs a fix, and a platform team
-which fix helps the most services. For example, thousands of kills become "300 services: 190 need a
-fix", and one cause in a shared chart.
+One kill, such as the eviction of a pod, says little. An owner wants to know whether a service needs
+a fix, and a platform team which fix helps the most services. So this package takes the recorded
+kills of the last 90 days and the workloads that run now (the *fleet*). For example, thousands of
+kills become "300 services: 190 need a fix", and one cause in a shared Helm chart.
 
 Read ``judgement`` first: it builds the report. ``progress`` decides a workload's status, ``tally``
-counts its kills, and ``overview`` sums up the fleet. All of it is pure.
+counts its kills, and ``overview`` sums up the fleet. Nothing here reads the cluster or the clock.
 """

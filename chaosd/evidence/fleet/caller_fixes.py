@@ -1,11 +1,12 @@
 """Give a stuck caller's fix to the caller's owner, and not to the workload that was frozen.
 
-Most findings belong to the workload that was killed. But if a client keeps sending to a frozen pod,
-it is the client that needs a fix, such as a keepalive.
+In a *freeze*, chaosd makes one pod hang. Most findings belong to that pod's workload. But if a
+client stays connected to the frozen pod, it is the client that needs a fix, such as a keepalive. A
+*stay* records that for one client (the *caller*) and one frozen workload (the *backend*).
 
 For example, chaosd froze a pod of pay, and frontend stayed on it. In the report, frontend needs a
 fix, although it was never killed. pay has no clear result, and points to frontend. This module adds
-both to entries that are otherwise complete.
+both to the report's entries (``Judgement``), as the last step in building them.
 
 Only a freeze in which the caller sends and then lets go confirms its fix. Its other backends then
 await their retest. If a backend's new setup ends a hang in time, or survives behind a proxy, the
@@ -29,47 +30,44 @@ def with_caller_fixes(service: Judgement, stuck: StuckCallers, zone: str) -> Jud
 
 
 def _with_findings_as_caller(service: Judgement, stuck: StuckCallers, zone: str) -> Judgement:
-    stays = stuck.of_caller(service.workload, StayState.OPEN)
-    if not stays:
-        fixed = stuck.of_caller(service.workload, StayState.FIXED)
-        retests = [stay.confirmed_by for stay in fixed if stay.confirmed_by]
-        if not retests:
-            return service
-        last = max(retests, key=lambda freeze: freeze.at)
-        fix = Fixed(CALLER_STAYS, last.kind, last.at, last.id)
-        return replace(service, fixed=(*service.fixed, fix))
-    weaknesses = (
-        Weakness(CALLER_STAYS, f"it {stay.describe(zone)}", suggest_caller_fix(stay.seen))
-        for stay in stays
-    )
-    to_fix = (
-        ToFix(
-            CALLER_STAYS, None, stay.has_kept_sending, suggest_caller_fix(stay.seen), stay.backend
+    """Add a finding for each backend on which a service stays, or else its confirmed fix."""
+    open_stays = stuck.of_caller(service.workload, StayState.OPEN)
+    for stay in open_stays:
+        remedy = suggest_caller_fix(stay.seen)
+        weakness = Weakness(CALLER_STAYS, f"it {stay.describe(zone)}", remedy)
+        to_fix = ToFix(CALLER_STAYS, None, stay.has_kept_sending, remedy, stay.backend)
+        service = replace(
+            service, weaknesses=(*service.weaknesses, weakness), to_fix=(*service.to_fix, to_fix)
         )
-        for stay in stays
-    )
-    return replace(
-        service,
-        weaknesses=(*service.weaknesses, *weaknesses),
-        to_fix=(*service.to_fix, *to_fix),
-        status=ServiceStatus.NEEDS_FIX,
-        unjudged=None,
-    )
+    # A caller isn't fixed while it stays on any backend.
+    if open_stays:
+        return replace(service, status=ServiceStatus.NEEDS_FIX, unjudged=None)
+    fixed_stays = stuck.of_caller(service.workload, StayState.FIXED)
+    retests = [stay.confirmed_by for stay in fixed_stays if stay.confirmed_by]
+    if not retests:
+        return service
+    last = max(retests, key=lambda freeze: freeze.at)
+    fix = Fixed(CALLER_STAYS, last.kind, last.at, last.id)
+    return replace(service, fixed=(*service.fixed, fix))
 
 
 def _with_findings_as_backend(service: Judgement, stuck: StuckCallers, zone: str) -> Judgement:
-    """A backend has nothing to fix, but hasn't passed until its caller lets go of it."""
+    """Add what has become of each caller that stayed on a service's frozen pods."""
     for stay in stuck.at_backend(service.workload, *StayState):
+        # "Needs a fix" outranks any status that a caller can give it.
         has_own_fix = service.status is ServiceStatus.NEEDS_FIX
         if retest := stay.confirmed_by:
             fix = Fixed(CALLER_STAYS, stay.freeze.kind, retest.at, retest.id, stay.caller)
             service = replace(service, fixed=(*service.fixed, fix))
         elif stay.state is StayState.FREED:
+            # The caller has let go of another backend. Each of its channels has its own settings,
+            # so this backend needs its own retest.
             finding = ToFix(CALLER_STAYS, stay.freeze.kind, stay.has_kept_sending)
             service = replace(service, to_retest=(*dict.fromkeys((*service.to_retest, finding)),))
             if not (has_own_fix or service.stuck_callers):
                 service = replace(service, status=ServiceStatus.CHANGED, unjudged=None)
         else:
+            # The backend has nothing to fix, but hasn't passed until its caller lets go of it.
             seen = f"{stay.caller} {stay.describe(zone)}"
             weakness = Weakness(
                 CALLER_STAYS,

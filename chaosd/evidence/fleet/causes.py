@@ -4,11 +4,12 @@ Nobody reads 190 findings. But services are often made from the same Helm chart,
 fixes them all. For example, 190 services drop connections when a pod stops. The report lists that
 once, with "190 from chart base-service" and the patch that fits them.
 
-A patch is shown for a whole group only if all its members were given the same. Otherwise the report
-says for whom it is.
+:func:`group_by_cause` takes the workloads' entries in the report (``Judgement``), each with the
+weaknesses that kills showed (``to_fix``). The overview and the metrics show the resulting causes. A
+weakness has a *remedy*: a YAML patch or a sentence. It is shown for a whole group only if all
+members were given the same. Otherwise the report says for whom it is.
 
-A cause names the charts that its services share, or else their largest owner. Failed calls are
-attributed to each weakness of the same kill that can break a new connection.
+Failed calls are attributed to each weakness of the same kill that can break a new connection.
 """
 
 from collections import Counter
@@ -34,14 +35,15 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import workload_hash
 from chaosd.text import clipped, several
 
-MAX_SHARES = 10
+_MAX_SHARES = 10
 _MAX_CHARTS_NAMED = 3
 _MIN_CHART_SHARE = 0.1
-"""A few services of a large group share a chart by chance."""
+"""The part of a group that a chart needs to be named. A few services share one by chance."""
 _MAX_NAME_LENGTH = 63
 _MAX_SETTINGS_LENGTH = 260
 
 type _Member = tuple[Judgement, ToFix]
+"""A service in a group, and its finding. A service can be in twice, as with two dependencies."""
 
 
 class Share(Struct, frozen=True):
@@ -59,35 +61,35 @@ class UsualPatch(Struct, frozen=True):
 
 
 class Cause(Struct, frozen=True, rename="camel"):
-    """The ``services`` with one weakness, of which ``failed`` didn't survive a kill that showed it.
-
-    Failed callers that no weakness explains are kept apart by ``action``. ``charts`` and ``owners``
-    are the ten largest. ``fix`` says what to do. ``remedy`` is the patch or sentence that all of
-    them were given, or else all of those from the chart ``remedy_chart``. Without one,
-    ``usual_patch`` is what most of them, or most from the largest chart, were given.
-
-    Each caller that stays on frozen pods is a cause of its own. It stays on those of ``backends``,
-    of which ``failed_backends`` didn't survive.
-    """
+    """One task in the report: the services that have the same weakness. It is public JSON."""
 
     code: str
     action: FailureKind | None
+    """The kind of failure, for failed requests that no weakness explains. Else None."""
     title: str
     services: int
     failed: int
+    """How many of the ``services`` didn't survive a kill that showed the weakness."""
     charts: tuple[Share, ...]
+    """The ten charts with the most of these services. ``owners`` is the same for owners."""
     owners: tuple[Share, ...]
     fix: str
+    """What to do, in a few words."""
     remedy: str | None
+    """The patch or sentence that all services were given, or all from ``remedy_chart``."""
     remedy_chart: str | None
     workloads: tuple[str, ...]
+    """The services, the best example first."""
     usual_patch: UsualPatch | None = None
+    """Without a ``remedy``: what most services, or most from the largest chart, were given."""
     backends: tuple[str, ...] = ()
+    """If the cause is one caller that stays connected to frozen pods: whose pods those are."""
     failed_backends: int = 0
+    """How many of the ``backends`` didn't survive for that reason."""
 
     @property
     def id(self) -> str:
-        """Its name in addresses and labels."""
+        """The cause's name in URLs and in the labels of metrics."""
         if self.backends:
             # A label has no room for a long name, and two clipped ones could be equal.
             return f"{self.code}-{workload_hash(self.workloads[0])}"
@@ -95,11 +97,12 @@ class Cause(Struct, frozen=True, rename="camel"):
 
     @property
     def origin(self) -> str | None:
-        """Where one change fixes several, such as "190 from chart base-service"."""
+        """Where one change fixes several services, such as "190 from chart base-service"."""
         least = max(2, self.services * _MIN_CHART_SHARE)
         charts = [chart for chart in self.charts[:_MAX_CHARTS_NAMED] if chart.services >= least]
         from_charts = sum(chart.services for chart in charts)
         owner = self.owners[0]
+        # Name the charts if they cover most services, or as many as the largest owner has.
         if from_charts > self.services / 2 or from_charts >= owner.services:
             return ", ".join(self._describe(chart, "from chart") for chart in charts)
         return self._describe(owner, "owned by") if owner.services > 1 else None
@@ -123,7 +126,8 @@ class Cause(Struct, frozen=True, rename="camel"):
             return "That may be chance: no retest has confirmed it yet." if is_doubted else None
         if self.backends:
             return f"{several(self.failed_backends, 'service')} did not survive a freeze."
-        return f"{'It' if self.services == 1 else f'{self.failed:,}'} did not survive the test."
+        subject = "It" if self.services == 1 else f"{self.failed:,}"
+        return f"{subject} did not survive the test."
 
     @property
     def meaning(self) -> str | None:
@@ -139,11 +143,12 @@ class Cause(Struct, frozen=True, rename="camel"):
 
     @property
     def has_patch(self) -> bool:
+        """Whether the report shows a patch for this cause."""
         return self.patch is not None
 
     @property
     def scope(self) -> str | None:
-        """Whom the fix is for; None if it fits all."""
+        """Which services the fix is for; None if it fits all."""
         if self.usual_patch:
             return f"For {self.usual_patch.services:,} of them (the rest differ)"
         return f"For those from chart {self.remedy_chart}" if self.remedy_chart else None
@@ -166,35 +171,37 @@ class Cause(Struct, frozen=True, rename="camel"):
 
 
 def group_by_cause(services: Iterable[Judgement]) -> tuple[Cause, ...]:
-    """Group the services by what they need fixed, worst first.
-
-    Lost data comes first, then an outage of cluster DNS, which hides other failures, then what
-    wasn't survived, then the most services.
-    """
+    """Group the services by what they need fixed, worst first."""
     groups: dict[tuple[str, FailureKind | None], list[_Member]] = {}
     by_caller: dict[str, list[_Member]] = {}
     for service in services:
         for to_fix in service.to_fix:
+            # Each caller that stays on frozen pods is a cause of its own, for all its backends.
             if to_fix.backend:
                 by_caller.setdefault(service.workload, []).append((service, to_fix))
-                continue
-            groups.setdefault(to_fix.cause, []).append((service, to_fix))
-    causes = [
-        *((_build_cause(*key, members), members) for key, members in groups.items()),
-        *((_build_callers_cause(members), members) for members in by_caller.values()),
-    ]
-    return tuple(cause for cause, _ in sorted(causes, key=lambda each: _worst_first(*each)))
+            else:
+                groups.setdefault(to_fix.cause, []).append((service, to_fix))
+    causes = [(_build_cause(*key, members), members) for key, members in groups.items()]
+    causes += [(_build_callers_cause(members), members) for members in by_caller.values()]
+    causes.sort(key=lambda pair: _rank_worst_first(*pair))
+    return tuple(cause for cause, _ in causes)
 
 
-def _worst_first(cause: Cause, members: Sequence[_Member]) -> tuple[bool, bool, bool, int, str]:
+def _rank_worst_first(
+    cause: Cause, members: Sequence[_Member]
+) -> tuple[bool, bool, bool, int, str]:
+    """Return a cause's sort key.
+
+    Lost data comes first, then an outage of cluster DNS, which hides other failures, then what
+    wasn't survived, then the most services.
+    """
     affected = len(cause.backends) or cause.services
     return cause.code != LOSES_DATA, not _find_dns(members), not cause.failed, -affected, cause.id
 
 
 def _find_dns(members: Sequence[_Member]) -> set[str]:
-    return {
-        service.workload for service, each in members if each.is_cluster_dns and each.has_failed
-    }
+    """Find cluster DNS among the members, if it failed when a node died with all its pods."""
+    return {service.workload for service, fix in members if fix.is_cluster_dns and fix.has_failed}
 
 
 def _build_callers_cause(members: Sequence[_Member]) -> Cause:
@@ -210,20 +217,21 @@ def _build_callers_cause(members: Sequence[_Member]) -> Cause:
 
 
 def _build_cause(code: str, action: FailureKind | None, members: Sequence[_Member]) -> Cause:
-    """Sum up the services that share one weakness, and find their common fix.
-
-    A service can be a member twice, as with two dependencies.
-    """
+    """Sum up the services that share one weakness, and find their common fix."""
     services = {service.workload: service for service, _ in members}
-    charts = _largest_shares(service.chart for service in services.values())
+    charts = _count_largest_shares(service.chart for service in services.values())
     chart = charts[0].name if charts and charts[0].services > 1 else None
-    of_all = common_remedy(to_fix.remedy for _, to_fix in members)
-    from_chart = [(service, each) for service, each in members if chart and service.chart == chart]
-    of_chart = None if of_all else common_remedy(to_fix.remedy for _, to_fix in from_chart)
-    usual = None if of_all or of_chart else _find_usual_patch(members, from_chart or members)
+    from_chart = [(service, fix) for service, fix in members if chart and service.chart == chart]
     facts = facts_of_weakness(code)
-    if not facts.fits_whole_chart and len(services) > 1:
-        of_all = of_chart = usual = None
+    of_all = of_chart = usual = None
+    # Some patches would harm a shared chart's other services, so a group gets none. Otherwise take
+    # the remedy that reaches furthest: of all members, else of the largest chart, else of most.
+    if facts.fits_whole_chart or len(services) == 1:
+        of_all = common_remedy(to_fix.remedy for _, to_fix in members)
+        if not of_all:
+            of_chart = common_remedy(to_fix.remedy for _, to_fix in from_chart)
+        if not (of_all or of_chart):
+            usual = _find_usual_patch(members, from_chart or members)
     return Cause(
         code=code,
         action=action,
@@ -231,18 +239,20 @@ def _build_cause(code: str, action: FailureKind | None, members: Sequence[_Membe
         services=len(services),
         failed=len({service.workload for service, to_fix in members if to_fix.has_failed}),
         charts=charts,
-        owners=_largest_shares(service.owner_or_namespace for service in services.values()),
+        owners=_count_largest_shares(service.owner_or_namespace for service in services.values()),
         fix=facts.fix,
         remedy=of_all or of_chart,
         remedy_chart=chart if of_chart else None,
-        workloads=_typical_first(members, chart),
+        workloads=_list_typical_first(members, chart),
         usual_patch=usual,
     )
 
 
 def _find_usual_patch(members: Sequence[_Member], among: Sequence[_Member]) -> UsualPatch | None:
-    """The patch that most of ``among`` were given, and how many ``members`` it fits."""
-    [(usual, count)] = Counter(for_any_container(each.remedy) for _, each in among).most_common(1)
+    """Find the patch that most of ``among`` were given, and count the ``members`` that it fits."""
+    # Patches that differ only in the container's name are the same patch.
+    patches = Counter(for_any_container(to_fix.remedy) for _, to_fix in among)
+    [(usual, count)] = patches.most_common(1)
     if count <= len(among) / 2 or not is_patch(usual):
         return None
     fitting = {
@@ -254,13 +264,13 @@ def _find_usual_patch(members: Sequence[_Member], among: Sequence[_Member]) -> U
     return UsualPatch(remedy, len(fitting)) if remedy else None
 
 
-def _typical_first(members: Sequence[_Member], chart: str | None) -> tuple[str, ...]:
+def _list_typical_first(members: Sequence[_Member], chart: str | None) -> tuple[str, ...]:
     """List the members' workloads, the most typical first.
 
     The first is shown as an example, so it has the largest chart and the most common fix. Cluster
     DNS comes before them all, since it has to be fixed first.
     """
-    remedies = {service.workload: for_any_container(each.remedy) for service, each in members}
+    remedies = {service.workload: for_any_container(fix.remedy) for service, fix in members}
     counts = Counter(remedies.values())
     of_chart = {service.workload for service, _ in members if chart and service.chart == chart}
     dns = _find_dns(members)
@@ -271,7 +281,8 @@ def _typical_first(members: Sequence[_Member], chart: str | None) -> tuple[str, 
     return tuple(sorted(remedies, key=rank))
 
 
-def _largest_shares(names: Iterable[str | None]) -> tuple[Share, ...]:
+def _count_largest_shares(names: Iterable[str | None]) -> tuple[Share, ...]:
+    """Count the services of each chart or owner, and keep the largest."""
     counts = Counter(filter(None, names))
-    largest = sorted(counts, key=lambda name: (-counts[name], name))[:MAX_SHARES]
+    largest = sorted(counts, key=lambda name: (-counts[name], name))[:_MAX_SHARES]
     return tuple(Share(name, counts[name]) for name in largest)

@@ -1,8 +1,11 @@
 """Keep failures of etcd and the control plane in the report, although they aren't services.
 
-The report counts services, so a failed kill of etcd would otherwise appear nowhere in it. For
-example, if a kill of etcd's leader stalled the Kubernetes API for too long, the report gets a line
-that begins with "Etcd/main needs a fix". A cluster or component that passed gets no line.
+The report counts services, so a failed kill of etcd would otherwise appear nowhere in it. While it
+is built, each etcd cluster or component that was killed gets a ``Progress``, which replays its
+kills and knows which failures are still open. This module turns that into at most one line.
+
+For example, if a kill of etcd's leader stalled the Kubernetes API for too long, the line begins
+with "Etcd/main needs a fix". A cluster or component that passed gets no line.
 """
 
 from collections.abc import Iterator
@@ -29,11 +32,13 @@ def is_of_control_plane(workload: str) -> bool:
 def describe_failures(
     workload: str, progress: Progress, zone: str
 ) -> Iterator[ControlPlaneFinding]:
-    """Yield a finding if the workload has a failure that no kill has shown to be fixed."""
+    """Yield a finding if a cluster or component needs a fix or a retest. Dates are in ``zone``."""
     details = f"Details: chaosd history {workload} --verbose"
-    if newest := next(progress.weaknesses(zone), None):
-        summary = f"{workload} needs a fix: {newest.said.removesuffix('.')}. {details}"
+    # The worst open problem comes first, and the command shows the rest.
+    if worst := next(progress.weaknesses(zone), None):
+        summary = f"{workload} needs a fix: {worst.said.removesuffix('.')}. {details}"
         yield ControlPlaneFinding(workload, ServiceStatus.NEEDS_FIX, summary)
     elif progress.status is ServiceStatus.CHANGED:
+        # Its failure was forgiven or its setup has changed, and no kill has tested it since.
         summary = f"{workload} awaits a retest. {details}"
         yield ControlPlaneFinding(workload, progress.status, summary)

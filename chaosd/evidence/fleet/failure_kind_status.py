@@ -1,8 +1,13 @@
 """A workload's status for one kind of failure: one cell of the status page's matrix.
 
-Ten survived evictions say nothing about a crash, so each kind has its own status. For example, web
-can be ``survived`` for evictions, ``failed`` for crashes and ``untested`` for freezes. The page,
-the report and the metrics share these values. ``ServiceStatus`` is the one status across all kinds.
+That matrix has a row for each workload, and a ``Column`` for each kind of failure that chaosd
+causes. Ten survived evictions say nothing about a crash, so each kind has its own status. For
+example, web can be ``survived`` for evictions, ``failed`` for crashes and ``untested`` for freezes.
+The page, the report and the metrics share these types, and the counts of a workload's kills decide
+the value. ``ServiceStatus`` is the one status across all kinds.
+
+A kill counts for 90 days, and only until the workload's *setup* changes: its probes, hooks,
+resources and the like.
 """
 
 from datetime import datetime
@@ -23,12 +28,12 @@ class Column(NamedTuple):
 
     @property
     def kind(self) -> str:
-        """Its name, such as "reboots without a drain"."""
+        """The column's name, such as "reboots without a drain"."""
         return nouns(self.action, without_drain=self.without_drain)[1]
 
     @property
     def heading(self) -> str:
-        """Its name at the start of a line."""
+        """The column's name at the start of a line, with a capital. "etcd" gets none."""
         kind = self.kind
         return kind if self.action == FailureKind.KILL else kind[0].upper() + kind[1:]  # not "Etcd"
 
@@ -37,26 +42,26 @@ class FailureKindStatus(StrEnum):
     """A workload's status for one kind of failure, from its kills of that kind."""
 
     FAILED = "failed"
-    """It did not survive at least one of them."""
+    """The workload did not survive at least one such kill."""
     UNMEASURED = "unmeasured"
-    """It recovered each time, but whether it kept serving is unknown."""
+    """The workload recovered each time, but whether it kept serving is unknown."""
     RECOVERED = "recovered"
-    """It recovered and failed no check, but none of them could show a survival."""
+    """The workload recovered and failed no check, but no check could show a survival."""
     CHANGED = "changed"
-    """Its setup has changed since the last one, so none counts."""
+    """The workload's setup has changed since the last such kill, so none counts."""
     UNTESTED = "untested"
     SURVIVED = "survived"
+    """The workload survived at least one such kill, and failed none."""
 
 
 class Outdated(Struct, frozen=True, rename="camel"):
-    """A kind of failure that a workload met only before its setup changed.
-
-    ``last_kill`` is the id of the newest such kill, and ``last`` its time.
-    """
+    """A kind of failure that a workload met only before its setup changed: a ``CHANGED`` cell."""
 
     action: FailureKind
     last: datetime
+    """The time of the newest such kill."""
     last_kill: str
+    """The id of that kill."""
     without_drain: bool = False
 
     @property
@@ -66,5 +71,5 @@ class Outdated(Struct, frozen=True, rename="camel"):
 
     @property
     def column(self) -> Column:
-        """Where the report shows it."""
+        """The report's column for this kind of failure."""
         return Column(self.action, self.without_drain)

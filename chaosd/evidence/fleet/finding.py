@@ -1,8 +1,8 @@
 """One failure or weakness of a workload, and whether a later kill shows that it is fixed.
 
 "Fixed" must not be said too early. A later kill may pass by luck, or because it didn't look in the
-same place. For example, web lost writes in an eviction, which its witness (the owner's test client)
-noticed. If the next eviction passes without that witness, nothing is confirmed.
+same place. For example, web lost writes in an eviction, which its *witness* (the owner's test
+client) noticed. If the next eviction passes without that witness, nothing is confirmed.
 
 So a ``Finding`` asks three ever stricter questions about a later kill:
 
@@ -10,17 +10,11 @@ So a ``Finding`` asks three ever stricter questions about a later kill:
 2. ``is_ruled_out_by``: did it also have a clear result, and see as much as the first kill?
 3. ``is_fixed_in``: had the workload also changed in the way that the fix needs?
 
-``progress`` asks them for each kill in turn.
-
-A failure may be intermittent, so a new image fixes it only if its fix may lie in a release, or if
-the weaknesses that explain it are gone too.
-
-A failure that only a load balancer showed needs a pass at the same route, or at the only one that
-is left. If there is no such route, a person has to withdraw the failure. If the kill also lost
-data, nobody can, and it awaits a retest until it expires.
-
-The releases of a custom kind without ReplicaSets are unknown, so any kill that rules out its
-weakness confirms a fix.
+``progress`` asks them for each kill in turn, to decide a workload's status in the report. Kills
+come as *assessments*: what one kill proved of this workload. A *failure* means that the workload
+didn't survive, and a *weakness* is a problem that was seen, with or without a failure. A workload
+changes by a new *setup* (probes, hooks, resources and the like) or a new *release* (any other
+rollout, such as a new image).
 """
 
 from msgspec import Struct
@@ -46,6 +40,7 @@ from chaosd.ledger.shown import MAX_UNCHECKED, CheckCause, Method, Routing, Serv
 from chaosd.ledger.witnessed import Witnessed
 
 _CAN_HIDE_A_FAILURE = frozenset({Blind.DATA, Blind.CALLERS, Blind.REQUESTS, Blind.RECONNECTING})
+"""The blind spots of a test (what it can't see) behind which the same failure could go on."""
 _MAX_INHERITED = 8  # a tenant can fail at a new route in every kill
 
 
@@ -53,35 +48,41 @@ class Finding(Struct, frozen=True):
     """A ``weakness`` that a kill showed of a workload, or else the workload's failure."""
 
     assessment: WorkloadAssessment
+    """The kill that showed the finding."""
     weakness: Weakness | None = None
     is_intermittent: bool = False
     """Whether the workload has passed the same test since, without the change that a fix needs."""
     is_established: bool = False
-    """Whether an earlier kill, which nobody can withdraw, has shown it too."""
+    """Whether an earlier kill, which ``chaosd forgive`` can't withdraw, has shown it too."""
     inherited: tuple[AdditionalCheck, ...] = ()
     """The ``failed_checks`` of the finding that it has replaced."""
 
     @property
     def failed_checks(self) -> tuple[AdditionalCheck, ...]:
-        """The additional checks that a retest must clear."""
+        """The checks besides the main one that failed, and that a retest must clear.
+
+        A failure that only a load balancer showed needs a pass at the same route, or at the only
+        one that is left. If there is no such route, a person has to withdraw the failure. If the
+        kill also lost data, nobody can, and it awaits a retest until it expires.
+        """
         if self.weakness:
             return ()
         main, witnessed = self.assessment.checks.main, self.assessment.witnessed
         failed = self.assessment.checks.with_effect(Effect.FAILS)
         own = [check for check in failed if not check.is_excused_by(witnessed)]
-        # A check that failed alone asks more of a retest than one that failed with the Service.
+        # A check that failed alone asks more of a retest than one that failed with the Service. So
+        # an inherited check is only dropped if this kill has repeated it in the same way.
         repeated = {(type(check), main.result.served) for check in own}
-        others = [
-            check
-            for check in self.inherited
-            if (type(check), check.main.result.served) not in repeated
-            or not check.is_cleared_by(main, witnessed)
-        ]
-        return *others[:_MAX_INHERITED], *own
+        inherited = []
+        for check in self.inherited:
+            is_repeated = (type(check), check.main.result.served) in repeated
+            if not (is_repeated and check.is_cleared_by(main, witnessed)):
+                inherited.append(check)
+        return *inherited[:_MAX_INHERITED], *own
 
     @property
     def may_be_withdrawn(self) -> bool:
-        """Whether ``chaosd forgive`` withdraws it. Nothing excuses lost data."""
+        """Whether ``chaosd forgive`` withdraws the finding. Nothing excuses lost data."""
         if self.is_established:
             return False
         is_failure = self.assessment.has_own_failure or self.is_unclean_exit
@@ -89,7 +90,7 @@ class Finding(Struct, frozen=True):
 
     @property
     def is_unclean_exit(self) -> bool:
-        """Whether the finding is that a worker's exit may have cut off its jobs."""
+        """Whether the finding is that a worker, which runs jobs, may have cut them off on exit."""
         worker = self.assessment.worker
         return self.facts.is_about_exit and worker is not None and worker.has_unclean_exit
 
@@ -99,10 +100,12 @@ class Finding(Struct, frozen=True):
 
     @property
     def code(self) -> str:
+        """The code under which the report lists the finding, such as ``dropsConnections``."""
         return self.weakness.code if self.weakness else self.assessment.failure_code
 
     @property
     def facts(self) -> WeaknessFacts:
+        """What is known of all findings with this code, such as where their fix lies."""
         return facts_of_weakness(self.code)
 
     @property
@@ -112,6 +115,7 @@ class Finding(Struct, frozen=True):
 
     @property
     def sort(self) -> object:
+        """What makes two failures the same failure, whichever weaknesses explain them."""
         assessment = self.assessment
         # If a partial drain's failure replaced a full one's, a partial pass would clear both.
         # The same goes for a follower of etcd and its leader, and for a reboot with a drain.
@@ -121,22 +125,23 @@ class Finding(Struct, frozen=True):
 
     @property
     def remedy(self) -> str:
+        """The suggested fix, as a patch or a sentence; "" if there is none."""
         weaknesses = [self.weakness] if self.weakness else self.assessment.failures
         return next((each.remedy for each in weaknesses if each.code == self.code), "")
 
     @property
     def explained_by(self) -> frozenset[str]:
-        """The weaknesses of the same kill that can explain why callers failed."""
+        """For a failure, the codes of the same kill's weaknesses that can explain it."""
         return frozenset(() if self.weakness else (cause.code for cause in self.assessment.causes))
 
     @property
     def _is_seen_at_port(self) -> bool:
-        """Whether it is about what the callers of a Service meet."""
+        """Whether the finding is about what clients meet at one port of a Service."""
         return self.code == NOT_SERVED or self.facts.explains is not Explains.NOTHING
 
     @property
     def _needs_failover(self) -> bool:
-        """Whether it showed when another pod had to lead. A quick restart would hide it."""
+        """Whether the finding showed when another pod had to lead, which a quick restart hides."""
         earlier = self.assessment
         if not _has_timed_failover(earlier):
             return False
@@ -149,50 +154,68 @@ class Finding(Struct, frozen=True):
         return is_same_kind and later.aim.retests(earlier.aim)
 
     def is_absent_from(self, later: WorkloadAssessment) -> bool:
-        """Whether a later kill looked for it, and didn't find it."""
-        needs_path = (
-            self.code == READY_TOO_EARLY and self.assessment.checks.result.method is Method.PATH
-        )
-        if needs_path and later.checks.result.method is not Method.PATH:
+        """Whether a later kill looked for the finding, and didn't find it."""
+        earlier = self.assessment
+        if not self._is_in_view_of(later):
             return False
-        if needs_path and _has_other_page(self.assessment, later):
-            return False
-        if self._is_seen_at_port and not _is_at_same_port(self.assessment, later):
-            return False
-        if self._needs_failover and not _has_timed_failover(later):
-            return False
-        if self.facts.is_at_front_door and _route_of(self.assessment) != _route_of(later):
-            door = later.shown.front_door
-            if door is None or door.other:  # the balancer that failed may still be there
-                return False
         if self.is_unclean_exit:
-            has_changed = _may_differ(self.assessment.revision, later.revision)
+            # An idle worker exits cleanly too, so a clean exit counts only after a change.
+            has_changed = _may_differ(earlier.revision, later.revision)
             is_repeated = any(weakness.code == self.code for weakness in later.weaknesses)
             return has_changed and _has_shown_exit(later) and not is_repeated
         if self.weakness:
-            return later.rules_out(self.weakness, self.assessment)
-        is_repeat = self.is_repeated_by(later)
+            return later.rules_out(self.weakness, earlier)
+        if not self.is_repeated_by(later) or later.has_failed_probe:
+            return False
+        # A kill that failed only because a client stayed on the frozen pod is that client's
+        # failure.
         has_served = later.is_callers_fault and later.checks.main.result.served is Served.YES
-        return is_repeat and (later.outcome.has_passed or has_served) and not later.has_failed_probe
+        return later.outcome.has_passed or has_served
+
+    def _is_in_view_of(self, later: WorkloadAssessment) -> bool:
+        """Whether a later kill tested the page, port, failover or route at which it showed."""
+        earlier = self.assessment
+        # A pod that is Ready too early may fail only the owner's page, and no other request.
+        if self.code == READY_TOO_EARLY and earlier.checks.result.method is Method.PATH:
+            has_page = later.checks.result.method is Method.PATH
+            if not has_page or _has_other_page(earlier, later):
+                return False
+        if self._is_seen_at_port and not _is_at_same_port(earlier, later):
+            return False
+        if self._needs_failover and not _has_timed_failover(later):
+            return False
+        # The front door is the load balancer or Ingress through which chaosd sent requests. Another
+        # route will do only if it is the only one: else the one that failed may still be there.
+        if self.facts.is_at_front_door and _route_of(earlier) != _route_of(later):
+            door = later.shown.front_door
+            return door is not None and not door.other
+        return True
 
     def is_fixed_in(self, later: WorkloadAssessment) -> bool:
-        """Whether a later kill rules it out, after the change that its fix needs."""
+        """Whether a later kill rules the finding out, after the change that its fix needs."""
         earlier = self.assessment
         then, now = earlier.revision, later.revision
         if not self.is_ruled_out_by(later):
             return False
+        # Some fixes change neither the setup nor the release.
         if self._is_seen_at_port and _has_changed_around(earlier, later):
             return True
         if self.weakness:
             return _may_differ(then, now)
+        # A fix in the cluster, such as more nodes, shows in no revision, so the pass is enough.
         if has_new_setup(then, now) or earlier.fix_place is FixPlace.CLUSTER:
             return True
-        if causes := earlier.causes:  # chaosd sees these go, wherever the owner has put the fix
-            return _may_differ(then, now) and all(later.rules_out(it, earlier) for it in causes)
+        # A failure may be intermittent, so a new image alone proves little. It counts if the
+        # weaknesses that explain the failure are gone too, wherever the owner has put the fix.
+        # Without such weaknesses, it counts only if this failure's fix may lie in a release.
+        if causes := earlier.causes:
+            return _may_differ(then, now) and all(
+                later.rules_out(cause, earlier) for cause in causes
+            )
         return earlier.fix_place is FixPlace.RELEASE and has_new_release(then, now)
 
     def is_ruled_out_by(self, later: WorkloadAssessment) -> bool:
-        """Whether a later kill confirms that the finding is fixed.
+        """Whether a later kill had a clear result, saw as much as the first, and lacks the finding.
 
         Removing the witness, the path or the Service that showed something is no fix. Nor is
         raising the witness's tolerance.
@@ -209,13 +232,18 @@ class Finding(Struct, frozen=True):
             witnessed = later.witnessed
             if witnessed is None or _exceeds_old_tolerance(earlier, witnessed):
                 return False
+            # `lost` is None for a witness that doesn't read its writes back, which rules out no
+            # loss.
             return witnessed.lost == 0 or not earlier.has_lost_data
+        # The failure was a missed deadline, and every kill sees the recovery.
         if earlier.stayed_down:
             return True
         if later.measurement.served is Served.NO_SERVICE:
             return False
+        # A worker's jobs are a blind spot. They were unchecked before too, even if it wasn't known
+        # as a worker then, so a method that is at least as good is enough.
         if later.worker and _rank_method(later) >= _rank_method(earlier):
-            return True  # its jobs were unchecked before too, even if it wasn't known as a worker
+            return True
         return _repeats_failed_requests(earlier, later) and _sees_as_much(earlier, later)
 
 
@@ -228,7 +256,7 @@ def _exceeds_old_tolerance(earlier: WorkloadAssessment, later: Witnessed) -> boo
 
 
 def _has_changed_around(earlier: WorkloadAssessment, later: WorkloadAssessment) -> bool:
-    """Whether its Services have lost a harmful setting, or an overloaded workload has more pods."""
+    """Whether a Service has lost a harmful setting, or an overloaded workload has more pods."""
     then, now = earlier.checks.main.result, later.checks.main.result
     removed = {*then.routing} - {*now.routing, Routing.SESSIONS}
     has_grown = then.cause is CheckCause.OVERLOAD and now.pods > then.pods
@@ -240,6 +268,8 @@ def _repeats_failed_requests(earlier: WorkloadAssessment, later: WorkloadAssessm
     then, now = earlier.checks.main, later.checks.main
     if then.result.served is not Served.NO:
         return True
+    # Connections don't retest a failed health check, unless requests were sent after all, and only
+    # count as connections because their answers weren't 2xx.
     if then.basis is Basis.PROBE_PATH and now.basis is Basis.CONNECTIONS:
         return now.result.has_odd_answers
     return not _has_other_page(earlier, later)
@@ -262,43 +292,48 @@ def _sees_as_much(earlier: WorkloadAssessment, later: WorkloadAssessment) -> boo
     then, now = earlier.checks.main.result, later.checks.main.result
     if then.method is now.method is Method.PATH and then.path in (None, now.path):
         was_blind |= {Blind.REQUESTS}  # the fix may be a probe that requests this path
+    # No test sees less than one that didn't check the workload's clients at all.
     return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
 
 
 def _has_timed_failover(assessment: WorkloadAssessment) -> bool:
+    """Whether a kill took the leader, and another pod had to take over."""
     main = assessment.checks.main
     return main.basis is Basis.FAILOVER and main.has_met_failure
 
 
 def _rank_method(assessment: WorkloadAssessment) -> int:
-    """Higher for a check that sees more."""
+    """Rank how a kill was checked: nothing, endpoints, connections, health check, a real page."""
     return [None, *Method].index(assessment.checks.result.method)
 
 
 def _has_shown_exit(assessment: WorkloadAssessment) -> bool:
+    """Whether a kill saw how the pod's process reacted to SIGTERM."""
     if assessment.worker:
         return assessment.worker.exit_code is not None
     return IGNORES_SIGTERM in assessment.shown.passed  # it has become a server
 
 
 def _is_at_same_port(earlier: WorkloadAssessment, later: WorkloadAssessment) -> bool:
-    """Whether two kills count as checks of the same Service port.
-
-    A port may have been renamed. A kill that sent nothing names none.
-    """
+    """Whether two kills count as checks of the same Service port."""
     then, now = earlier.checks.result, later.checks.result
+    # A kill that sent nothing names no port.
     if not (then.port and now.port):
         return True
+    # If the Service's other ports are the same, this one was only renamed. A full list of other
+    # ports may have been cut short, and proves nothing.
     has_same_others = set(then.unchecked) == set(now.unchecked)
     is_renamed = has_same_others and len(now.unchecked) < MAX_UNCHECKED
     return then.service == now.service and (then.port == now.port or is_renamed)
 
 
 def _route_of(assessment: WorkloadAssessment) -> str | None:
+    """Return the load balancer's route that a kill tested, such as "Ingress web", if any."""
     return assessment.shown.front_door.route if assessment.shown.front_door else None
 
 
 def _blind_spots(assessment: WorkloadAssessment) -> frozenset[Blind]:
+    """Return what a kill's test could not see, as far as that can hide a failure."""
     return _CAN_HIDE_A_FAILURE.intersection(spot.code for spot in assessment.coverage.blind_spots)
 
 
@@ -307,6 +342,8 @@ def _may_differ(then: Revision, now: Revision) -> bool:
 
     A weakness that goes away in the same release was not fixed, only not seen.
     """
-    if UNKNOWN in (then, now):  # a custom kind
+    # The releases of a custom kind without ReplicaSets are unknown, so any kill that rules out its
+    # weakness confirms a fix.
+    if UNKNOWN in (then, now):
         return True
     return has_new_setup(then, now) or has_new_release(then, now)

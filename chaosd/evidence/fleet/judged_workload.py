@@ -1,11 +1,14 @@
 """One workload's entry in the report: its counts, its status and what to fix.
 
-The command, the pages, the metrics and the JSON all show this one structure, so that they agree.
-For example, web's entry says that it survived 10 of 10 evictions, failed its only crash, and
-therefore needs a fix. Its fields are public JSON.
+``chaosd report``, the pages, the metrics and the JSON all show this one structure, so that they
+agree. For example, web's entry says that it survived 10 of 10 evictions, failed its only crash, and
+therefore needs a fix. :mod:`chaosd.evidence.fleet.judgement` builds the entries from the recorded
+kills. The methods here only read an entry, or put parts of it into words.
 
-:mod:`chaosd.evidence.fleet.judgement` builds the entries. The methods here only read one, or put
-parts of it into words.
+A *weakness* is a problem that a kill showed, and a *risk* one that the manifest suggests. A
+*release* is a rollout, such as a new image. The *setup* is the workload's probes, lifecycle,
+replicas, spread, resources, volumes and sidecars: when that changes, earlier kills stop counting. A
+*witness* is an owner's own test client.
 """
 
 from collections.abc import Mapping, Sequence
@@ -34,206 +37,220 @@ NO_OWNER = "-"
 
 
 class Judgement(Struct, frozen=True, rename="camel"):
-    """How a workload came through the kills of the last 90 days.
+    """How a workload came through the kills of the last 90 days. The fields are public JSON.
 
-    A kill stops counting when the workload's probes, lifecycle, replicas, spread, resources,
-    volumes or sidecars change.
-
-    ``by_action`` has the counts for each kind of failure, and only these are shown to people.
-    ``survived``, ``recovered`` and ``kills`` are their sums, for programs.
-
-    ``last`` is when it was last tested, and ``releases`` how many came since (None if unknown).
-    ``typical`` and ``slowest`` are the median and the longest recovery in seconds. ``blind`` says
-    why its connections couldn't be measured on the last try. ``unknown`` says, by code, why a
-    weakness could not be ruled out. ``coincidences`` are kills of other workloads during which it
-    was hurt, but not often enough to be a weakness.
-
-    ``changed`` has the kinds of failure that it met only before such a change. ``owner`` is from
-    its label or that of its namespace, and None if neither has one. ``is_witness`` says that its
-    pods name a workload in ``chaosd.io/witness-for``. ``failing_check`` is the error for which a
-    policy has lately passed it over, because its check failed without a kill.
-
-    ``to_fix`` has the causes of ``weaknesses``, without the ``risks`` from the nightly scan.
-    ``to_retest`` has those from before a change. ``status_changes`` is its past, oldest first.
-    ``stuck_callers`` are the workloads that stay on its frozen pods. That fix is theirs.
-    ``withdrawn`` has the kinds whose last failure a person has forgiven. Their counts stay.
+    ``survived``, ``recovered`` and ``kills`` are the sums of ``by_action``, for programs.
     """
 
     workload: str
     survived: int = 0
     kills: int = 0
     last: datetime | None = None
+    """When the workload was last tested."""
     releases: int | None = None
+    """How many releases came since then; None if unknown."""
     typical: int | None = None
+    """The median recovery, in seconds."""
     slowest: int | None = None
+    """The longest recovery, in seconds."""
     weaknesses: tuple[Weakness, ...] = ()
+    """All open problems in words: failures, weaknesses and risks."""
     blind: str = ""
+    """Why connections to its pods couldn't be measured on the last try."""
     recovered: int = 0
     by_action: tuple[Tally, ...] = ()
+    """The counts for each kind of failure. People are shown only these, never the sums."""
     unknown: Mapping[str, str] = {}
+    """Why a weakness could not be ruled out, by its code."""
     coincidences: tuple[str, ...] = ()
+    """Kills of other workloads during which it was hurt, but too seldom for a weakness."""
     changed: tuple[Outdated, ...] = ()
+    """The kinds of failure that it met only before its setup changed."""
     owner: str | None = None
+    """From its label or that of its namespace; None if neither has one."""
     is_witness: bool = False
+    """Whether its pods name a workload in ``chaosd.io/witness-for``."""
     failing_check: str | None = None
+    """The error for which a policy lately skipped it: test requests failed without a kill."""
     status: ServiceStatus = ServiceStatus.UNTESTED
     chart: str | None = None
     to_fix: tuple[ToFix, ...] = ()
+    """The causes of ``weaknesses``, without the risks."""
     to_retest: tuple[ToFix, ...] = ()
+    """The causes from before a change of setup or ``chaosd forgive``, which await a retest."""
     fixed: tuple[Fixed, ...] = ()
+    """The fixes that a later kill has confirmed."""
     risks: int = 0
+    """How many of the ``weaknesses`` are risks from the nightly scan."""
     unjudged: Unjudged | None = None
+    """Why it has no clear result, if that is its status."""
     spared: Spared | None = None
+    """Why no policy kills it as it is."""
     status_changes: tuple[StatusChange, ...] = ()
+    """Its past statuses, oldest first."""
     stuck_callers: tuple[str, ...] = ()
+    """The workloads that stay connected to its frozen pods. That fix is theirs."""
     withdrawn: tuple[FailureKind, ...] = ()
+    """The kinds whose last failure a person has forgiven. Their counts stay."""
 
     @property
     def is_service(self) -> bool:
-        """Whether it counts as a service. A witness doesn't, unless it was killed itself."""
+        """Whether the workload counts as a service. A witness doesn't, unless it was killed."""
         return bool(self.kills or self.to_retest) or not self.is_witness
 
     @property
     def needs_test(self) -> bool:
-        """Whether no kill of it counts. A witness needs none: chaosd spares it."""
+        """Whether no kill of the workload counts. A witness needs none: chaosd spares it."""
         return not (self.kills or self.is_witness)
 
     @property
     def count_in_words(self) -> str:
-        """Count its causes and its risks. A failure that a weakness explains is no second cause."""
+        """The text of a link to the workload's problems, such as "2 weaknesses, 1 risk"."""
+        # A failure that a weakness explains is no second cause.
         causes = len({to_fix.cause for to_fix in self.to_fix})
         counts = ((causes, "weakness", "weaknesses"), (self.risks, "risk", "risks"))
         return ", ".join(several(*count) for count in counts if count[0]) or "what to fix"
 
     @property
     def fixes(self) -> list[tuple[list[Weakness], str]]:
-        """Each suggested fix once, after all that it would fix. A fix may be empty."""
+        """The ``weaknesses``, grouped by their suggested fix, with that fix. It may be empty."""
         groups: dict[str | int, list[Weakness]] = {}
         for index, weakness in enumerate(self.weaknesses):
             finding = replace(weakness, said=as_sentence(weakness.said))
+            # A weakness without a suggested fix stands alone.
             groups.setdefault(weakness.remedy or index, []).append(finding)
         return [(findings, findings[0].remedy) for findings in groups.values()]
 
     @property
     def has_findings_of_several_kinds(self) -> bool:
-        """Whether its open findings come from more than one kind of failure."""
+        """Whether the open problems come from more than one kind of failure."""
         return len({to_fix.action for to_fix in self.to_fix}) > 1
 
     def caption_of(self, findings: Sequence[Weakness]) -> str | None:
-        """Introduce the fix that some findings share, or else say what to do about them.
+        """Write the line that introduces the fix of one group of :attr:`fixes`.
 
-        It names their kind of failure if the workload has findings of other kinds.
+        If the group has no fix, say what to do next; None if there is nothing to say.
         """
         code, remedy = findings[0].code, findings[0].remedy
-        causes = {each.code for each in self.to_fix}
+        causes = {to_fix.code for to_fix in self.to_fix}
         facts = facts_of_weakness(code)
-        fix = facts.advice or facts.fix
+        advice = facts.advice or facts.fix
         if not remedy:
+            # Failed requests need no step of their own if another cause may explain them.
             may_be_explained = code == NOT_SERVED and len(causes) > 1
-            return f"Next: {fix}." if code in causes and not may_be_explained else None
-        own = dict.fromkeys(each.action for each in self.to_fix if each.remedy == remedy)
-        names = [nouns(kind)[0] for kind in own if kind]
+            return f"Next: {advice}." if code in causes and not may_be_explained else None
+        kinds = dict.fromkeys(to_fix.action for to_fix in self.to_fix if to_fix.remedy == remedy)
+        names = [nouns(kind)[0] for kind in kinds if kind]
         caption = "Suggested fix:"
-        if names and any(each.action not in own for each in self.to_fix):
+        # The fix mustn't seem to cover what other kinds of failure have shown.
+        if names and any(to_fix.action not in kinds for to_fix in self.to_fix):
             caption = f"Fix for what the {' and the '.join(names)} showed:"
-        return f"{caption} {fix}." if code in causes and is_patch(remedy) else caption
+        # A patch is YAML, so the caption says what it does.
+        return f"{caption} {advice}." if code in causes and is_patch(remedy) else caption
 
     @property
     def owner_or_namespace(self) -> str:
-        """Its owner, or else its namespace. Risks and messages name this as the owner."""
+        """The workload's owner, or else its namespace, as risks and messages name it."""
         return self.owner or self.workload.partition("/")[0]
 
     @property
     def owner_as_typed(self) -> str:
-        """Its owner as a form or a command names it: an annotation may have line breaks."""
+        """The owner as a form or a command names it: an annotation may have line breaks."""
         return " ".join((self.owner or "").split()) or NO_OWNER
 
     def is_of(self, owner: str) -> bool:
-        """Whether it has this owner. A namespace owns those of its workloads that name none."""
+        """Whether the workload has this owner. A namespace owns its workloads that name none."""
         return owner in (self.owner_as_typed, self.owner_or_namespace)
 
     def is_fixed_since(self, kind: FailureKind) -> bool:
-        """Whether a newer release has fixed all that it failed of this kind."""
-        is_open = any(each.has_failed and each.action == kind for each in self.to_fix)
-        awaited = (each.code for each in self.to_retest)
-        if facts_of(kind.action).hangs and (self.stuck_callers or CALLER_STAYS in awaited):
+        """Whether a kill has confirmed a fix for this kind of failure, and none of it is open."""
+        # A freeze can also fail through a caller, whose fix must be confirmed too.
+        awaits_caller = any(to_retest.code == CALLER_STAYS for to_retest in self.to_retest)
+        if facts_of(kind.action).hangs and (self.stuck_callers or awaits_caller):
             return False
-        return not is_open and any(fix.action == kind for fix in self.fixed)
+        return not _list_failures(self.to_fix, kind) and any(
+            fix.action == kind for fix in self.fixed
+        )
 
     def note_on_failures(self, kind: FailureKind) -> str | None:
-        """Say briefly what has become of its failures of this kind, beside their count."""
-        if failures := [each for each in self.to_fix if each.has_failed and each.action == kind]:
-            return "fails sometimes" if all(each.fails_sometimes for each in failures) else None
-        if any(each.is_withdrawn and each.action == kind for each in self.to_retest):
+        """Say what has become of the failures of this kind, in a few words beside their count."""
+        if failures := _list_failures(self.to_fix, kind):
+            return (
+                "fails sometimes" if all(failure.fails_sometimes for failure in failures) else None
+            )
+        if any(cause.is_withdrawn and cause.action == kind for cause in self.to_retest):
             return "forgiven, awaits a retest"
         if self.is_fixed_since(kind):
             return "fixed since"
         return "forgiven" if kind in self.withdrawn else None
 
     def has_passed(self, kind: FailureKind, *, accepts_recovery: bool = False) -> bool:
-        """Whether it has survived this kind, and no failure of it awaits a fix or a retest."""
-        of_kind = (tally for tally in self.by_action if tally.action == kind)
-        has_survived = any(
-            it.survived or (accepts_recovery and it.only_recovered) for it in of_kind
+        """Whether the workload has survived this kind, and no failure of it is still pending.
+
+        With ``accepts_recovery``, a kill that failed no test is enough, even without a survival.
+        """
+        # Forgiving a failure isn't a pass.
+        withdrawn = [cause for cause in self.to_retest if cause.is_withdrawn]
+        if _list_failures((*self.to_fix, *withdrawn), kind):
+            return False
+        tallies = [tally for tally in self.by_action if tally.action == kind]
+        return any(
+            tally.survived or (accepts_recovery and tally.only_recovered) for tally in tallies
         )
-        pending = (*self.to_fix, *(each for each in self.to_retest if each.is_withdrawn))
-        has_failure = any(each.has_failed and each.action == kind for each in pending)
-        return has_survived and not has_failure
 
     def tally(self, kind: FailureKind, without_drain: bool = False) -> Tally | None:
-        """Its counts for a kind of failure, if any kill of that kind counts."""
-        return next((each for each in self.by_action if each.column == (kind, without_drain)), None)
+        """Return the counts for a kind of failure; None if no kill of that kind counts."""
+        column = kind, without_drain
+        return next((tally for tally in self.by_action if tally.column == column), None)
 
     def outdated(self, kind: FailureKind, without_drain: bool = False) -> Outdated | None:
-        """Its last kill of a kind, if it has changed since."""
-        return next((each for each in self.changed if each.column == (kind, without_drain)), None)
+        """Return the last kill of a kind, if the workload met it only with an older setup."""
+        return next((old for old in self.changed if old.column == (kind, without_drain)), None)
 
     def status_for(self, kind: FailureKind, without_drain: bool = False) -> FailureKindStatus:
-        """Return its status for a kind of failure."""
+        """Return the workload's status for a kind of failure: one cell of the page's matrix."""
         if tally := self.tally(kind, without_drain):
             return tally.status
         has_changed = self.outdated(kind, without_drain) is not None
         return FailureKindStatus.CHANGED if has_changed else FailureKindStatus.UNTESTED
 
     def released(self, releases: int | None) -> str:
-        """Format a number of releases.
-
-        For a StatefulSet it is a minimum: its releases have no numbers.
-        """
+        """Format a number of the workload's releases; "" if it is unknown."""
+        # A StatefulSet's releases have no numbers, so the count is a minimum.
         more = "+" if releases and "StatefulSet/" in self.workload else ""
         return "" if releases is None else f"{releases}{more}"
 
     @property
     def open_questions(self) -> list[str]:
-        """What its kills could not measure, with the reasons."""
-        serving = [
-            f"{tally.not_measured}: {tally.why}" for tally in self.by_action if tally.missing
-        ]
+        """Sentences on what the workload's kills could not measure, with the reasons."""
+        lines = []
+        if self.failing_check:
+            lines.append(
+                f"not killed: test requests fail even without a kill ({self.failing_check})"
+            )
+        lines += (f"{tally.not_measured}: {tally.why}" for tally in self.by_action if tally.missing)
+        # Kinds of failure that got a weaker check for the same reason share one sentence.
         kinds: dict[str, list[str]] = {}
         for tally in self.by_action:
             if tally.why_method:
                 kinds.setdefault(f"{tally.how_checked}: {tally.why_method}", []).append(tally.kind)
-        serving += [f"{', '.join(names)} only {method}" for method, names in kinds.items()]
-        blind = [f"connections to its pods not measured: {self.blind}"] if self.blind else []
-        unknown = [
-            f"chaosd couldn't rule out {_name_weakness(key)}: {why}"
-            for key, why in self.unknown.items()
-        ]
-        probes = [
-            "chaosd doesn't know why a probe failed during"
-            f" {several(tally.with_failed_probe, *tally.nouns)}"
-            for tally in self.by_action
-            if tally.with_failed_probe
-        ]
-        if self.failing_check:
-            serving.insert(
-                0, f"not killed: test requests fail even without a kill ({self.failing_check})"
-            )
-        return [as_sentence(line) for line in (*serving, *blind, *unknown, *probes)]
+        lines += (f"{', '.join(names)} only {method}" for method, names in kinds.items())
+        if self.blind:
+            lines.append(f"connections to its pods not measured: {self.blind}")
+        for key, why in self.unknown.items():
+            # A key is a weakness's code, with the dependency in brackets if a cut was tested.
+            code, bracket, dependency = key.partition("(")
+            weakness = f'"{facts_of_weakness(code).problem}" {bracket}{dependency}'.rstrip()
+            lines.append(f"chaosd couldn't rule out {weakness}: {why}")
+        for tally in self.by_action:
+            if tally.with_failed_probe:
+                kills = several(tally.with_failed_probe, *tally.nouns)
+                lines.append(f"chaosd doesn't know why a probe failed during {kills}")
+        return [as_sentence(line) for line in lines]
 
     @property
     def unchecked(self) -> list[str]:
-        """The blind spots, once for all the kinds of failure that share them."""
+        """Sentences on what the tests can't see, each once for all kinds that share it."""
         kinds: dict[BlindSpot, list[str]] = {}
         for tally in self.by_action:
             for spot in tally.blind_spots:
@@ -242,6 +259,8 @@ class Judgement(Struct, frozen=True, rename="camel"):
         for spot, names in kinds.items():
             untested = f"Not tested: {spell_out(spot)} (in {', '.join(names)})."
             lines.append(" ".join((untested, *describe_how_to_test(spot))))
+        # No step can test long-lived connections, so they are no blind spot of a kill. A pass must
+        # still not seem to cover them.
         passed = [tally for tally in self.by_action if tally.survived and tally.methods]
         if stops := [tally.kind for tally in passed if facts_of(tally.action.action).is_graceful]:
             lines.append(f"Not tested: {OPEN_CONNECTIONS} (in {', '.join(stops)}).")
@@ -250,7 +269,6 @@ class Judgement(Struct, frozen=True, rename="camel"):
         return lines
 
 
-def _name_weakness(key: str) -> str:
-    """Name a ``Weakness.key`` as the report's headings do, with its dependency if it has one."""
-    code, bracket, dependency = key.partition("(")
-    return f'"{facts_of_weakness(code).problem}" {bracket}{dependency}'.rstrip()
+def _list_failures(causes: Sequence[ToFix], kind: FailureKind) -> list[ToFix]:
+    """List the causes for which a workload did not survive this kind of failure."""
+    return [cause for cause in causes if cause.has_failed and cause.action == kind]

@@ -10,7 +10,8 @@ two evictions of an unchanged workload:
 
 The report and ``after`` must not take luck for a fix. They end a failure only after the change that
 its fix needs, which ``Finding.is_fixed_in`` decides. The other rules are in this module, so that a
-change to one is made in sight of the others.
+change to one is made in sight of the others. Each takes ``later``, which is what the newer kill
+proved of the workload. ``progress`` asks them for the report, and ``selection`` for the policies.
 """
 
 from chaosd.evidence.fleet.finding import Finding
@@ -22,8 +23,9 @@ from chaosd.ledger.shown import CheckCause
 def withdraws_pass(later: WorkloadAssessment) -> bool:
     """Whether a kill takes back an earlier pass, although it leaves no failure on record.
 
-    The report then says "no clear result", and ``after`` waits for the next pass. That is so if it
-    didn't recover, and somebody ran ``chaosd forgive`` to make chaosd stop waiting for it.
+    That is so if the workload didn't recover, and somebody ran ``chaosd forgive`` to make chaosd
+    stop waiting for it. The report then says "no clear result", and ``after`` waits for the next
+    pass.
     """
     return later.is_forgiven
 
@@ -31,30 +33,30 @@ def withdraws_pass(later: WorkloadAssessment) -> bool:
 def has_doubtful_timeouts(later: WorkloadAssessment) -> bool:
     """Whether a kill has no result because the workload's remaining pods timed out.
 
-    That takes back an earlier pass of its own kind, until the next one. A slow chaosd never does.
+    In the report, that takes back an earlier pass of the same kind of failure, until the next pass.
+    A kill that has no result because chaosd itself was slow never does.
     """
     is_unmeasured = later.outcome is Outcome.UNMEASURED
     return is_unmeasured and later.checks.result.cause is CheckCause.SLOW_PODS
 
 
 def decides_after(later: WorkloadAssessment) -> bool:
-    """Whether ``after`` goes by this kill, instead of earlier ones of its kind.
-
-    That includes a kill that wasn't measured: in doubt, chaosd causes no harsher failure.
-    """
+    """Whether ``after`` goes by this kill, instead of earlier ones of its kind."""
+    # "Conclusive" includes a kill that wasn't measured: in doubt, chaosd causes no harsher failure.
     return later.outcome.is_conclusive or withdraws_pass(later)
 
 
 def may_end_sparing(later: WorkloadAssessment) -> bool:
-    """Whether a kill has a clear result without a failure, which :func:`ends_sparing` needs."""
+    """Whether a kill has a clear result without a failure. Only such a kill can end sparing."""
     return later.is_decided and not later.has_own_failure
 
 
 def ends_sparing(failure: Finding, later: WorkloadAssessment) -> bool:
-    """Whether ``spareFailed`` stops sparing a workload from a failure, after such a kill.
+    """Whether ``spareFailed`` allows a kill again that had failed, given a later kill.
 
-    It must have withstood the test that found the failure: a health check says nothing about a page
-    that failed. No fix is needed. Sparing only avoids a kill whose result is known, and the result
-    of a workload that fails sometimes is not.
+    Ask only about a kill for which :func:`may_end_sparing` holds.
     """
+    # The workload must have passed the very test that found the failure: a health check says
+    # nothing about a page that failed. No fix is needed. Sparing only avoids a kill whose result is
+    # known, and the result of a workload that fails sometimes is not.
     return failure.is_ruled_out_by(later)

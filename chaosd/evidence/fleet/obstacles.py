@@ -1,11 +1,13 @@
-"""Why a service gets no kill, or no verdict, until somebody changes something.
+"""Why a service gets no kill, or no clear result, until somebody changes something.
 
 "40 have no clear result" gives nobody anything to do. So the report groups such services by their
-obstacle, and names the next step where there is one. For example, a database recovered from an
+*obstacle*, and names the next step where there is one. For example, a database recovered from an
 eviction, but nobody checked its data. It is counted under "not tested for data loss (run a
-witness)".
+witness)". A *witness* is the owner's own test client.
 
-``Unjudged`` is why a kill gave no verdict, and ``Spared`` why there is no kill at all.
+``Unjudged`` is why a kill was neither a pass nor a failure, and :func:`why_unjudged` picks it from
+a workload's newest kill. ``Spared`` is why there is no kill at all. ``PHRASES`` words both for the
+report's overview.
 """
 
 from enum import StrEnum
@@ -59,33 +61,43 @@ PHRASES: dict[Unjudged | Spared, str] = {
     Spared.DISRUPTION_BUDGET: "whose disruption budget allows no eviction",
     Spared.CHECK_FAILS: "whose test requests fail even without a kill",
 }
-"""What follows a number of services."""
+"""Each obstacle in words that follow a number of services, as in "12 not opted in"."""
 NEEDS_WITNESS = (Unjudged.NO_SERVICE, Unjudged.WORKER, Unjudged.NO_WITNESS)
+"""The obstacles whose phrase says to run a witness, so that the report explains that word."""
 
 
 def why_unjudged(assessment: WorkloadAssessment) -> Unjudged:
-    """Say why a workload that didn't fail a kill didn't pass it either."""
+    """Say why a workload that didn't fail a kill didn't pass it either.
+
+    ``assessment`` is what that kill proved of the workload. The first obstacle that applies wins.
+    """
     if assessment.is_forgiven:
         return Unjudged.FORGIVEN
+    # Its own tests saw no harm, but a query or URL that must stay healthy (a probe) failed.
     if assessment.has_withstood and assessment.has_failed_probe:
         return Unjudged.PROBE_FAILED
     if has_doubtful_timeouts(assessment):
         return Unjudged.SLOW_PODS
     if assessment.outcome is Outcome.UNMEASURED:
         return Unjudged.NOT_MEASURED
+    # From here on, the measurement worked, but could not show a pass.
     coverage = assessment.coverage
     if not assessment.witnessed and any(spot.code is Blind.DATA for spot in coverage.blind_spots):
         return Unjudged.NO_WITNESS
+    # A worker runs jobs. Even if it has a Service, requests to that don't test them.
     if assessment.worker and assessment.checks.result.service and not assessment.witnessed:
         return Unjudged.WORKER
     if assessment.measurement.served is Served.NO_SERVICE:
         return Unjudged.NO_SERVICE
+    # The kill may not have tested the application's own container.
     if assessment.aim.tested is not Tested.APPLICATION:
         return Unjudged.ONLY_PROXY
-    # For other causes, the workload's own report has the step.
+    # Advise a path only if chaosd could then request it. For other causes, the workload's own
+    # report has the step.
     result = assessment.checks.result
     causes = (None, CheckCause.OWNERS_PATH, CheckCause.TEMPORARY_ERROR)
     can_path_help = result.cause in causes and not result.lacks_http
+    # When a node dies, connections prove nothing: a pod can accept them while its requests hang.
     has_only_connected = assessment.without_drain and coverage.basis is Basis.CONNECTIONS
     if (coverage.basis is Basis.ENDPOINTS or has_only_connected) and can_path_help:
         return Unjudged.ONLY_ENDPOINTS

@@ -1,11 +1,14 @@
-"""Sum up a fleet on one screen: how many services have each status, and why.
+"""Sum up all services on one screen: how many have each status, and why.
 
-With hundreds of services, a line for each is too much to read. So the report begins with counts,
-such as "300 services: 190 need a fix, 80 passed, 30 are untested". Then come the causes to fix, and
-the reasons why others have no result. The same counts for each past week show whether the fleet is
-getting better.
+With hundreds of services, a line for each is too much to read. So ``chaosd report`` and the status
+page begin with counts, such as "300 services: 190 need a fix, 80 passed, 30 are untested". Then
+come the causes to fix, and the *obstacles*: why other services get no kill or no clear result. The
+same counts for each past week show whether things are getting better.
 
-Everything here is counted from the workloads' finished entries. It judges no kill.
+:func:`build_overview` counts it all from the workloads' finished entries (``Judgement``), and
+judges no kill. The properties word the result. A service has *recovered* if it failed no test, but
+only its health check or connections were tested. To *pass*, it needs a test of a real page, or a
+*witness*, the owner's own test client.
 """
 
 from collections import Counter
@@ -25,6 +28,7 @@ from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.text import several
 
 FIXED_SPAN = timedelta(days=30)
+"""For how long the overview counts a confirmed fix."""
 _WEEK = timedelta(weeks=1)
 _PASSED = "Passed, but not fully tested"
 _RECOVERED = "Good so far, but not passed yet"
@@ -44,6 +48,7 @@ class Counts(Struct, frozen=True, rename="camel"):
 
     @classmethod
     def of(cls, statuses: Counter[ServiceStatus]) -> Counts:
+        """Build the counts. Each field is named after its status."""
         return cls(**{status.name.lower(): count for status, count in statuses.items()})
 
     def __getitem__(self, status: ServiceStatus) -> int:
@@ -56,7 +61,8 @@ class Counts(Struct, frozen=True, rename="camel"):
     @property
     def in_short(self) -> str:
         """The counts in one sentence, without those that are zero."""
-        parts = (several(self[each], *_PREDICATES[each]) for each in ServiceStatus if self[each])
+        statuses = [status for status in ServiceStatus if self[status]]
+        parts = [several(self[status], *_PREDICATES[status]) for status in statuses]
         return f"{several(self.total, 'service')}: {', '.join(parts)}."
 
 
@@ -69,6 +75,7 @@ _PREDICATES = {
     ServiceStatus.UNTESTED: ("is untested", "are untested"),
     ServiceStatus.FORGOTTEN: ("is no longer known", "are no longer known"),
 }
+"""What follows a number of services with each status, in the singular and the plural."""
 
 
 class WeekCounts(Struct, frozen=True):
@@ -92,32 +99,33 @@ class Group(Struct, frozen=True):
 
 
 class Overview(Struct, frozen=True, rename="camel"):
-    """The report by cause.
-
-    ``unjudged`` says why services have that status. ``blocked`` have opted in, but are never killed
-    as they are; ``left_out`` are spared on purpose. ``fixed`` counts the services with a fix that a
-    kill confirmed in 30 days, and ``with_risks`` those that the nightly scan named. ``old_losses``
-    lost data before their setup changed, and no kill has confirmed a fix. ``blind_spots`` groups
-    the services that passed by what their kills could not see. ``recovered`` has those of that
-    status, and ``path_command`` names a path for one of them.
-    """
+    """The top of the report: all services by status, cause and obstacle. It is public JSON."""
 
     counts: Counts = Counts()
     causes: tuple[Cause, ...] = ()
     unjudged: tuple[Group, ...] = ()
+    """The services without a clear result, by the reason."""
     blocked: tuple[Group, ...] = ()
+    """The services that have opted in, but are never killed as they are, by the reason."""
     left_out: tuple[Group, ...] = ()
+    """The services that are spared on purpose, by the reason."""
     fixed: int = 0
+    """How many services have a fix that a kill confirmed in the last 30 days."""
     with_risks: int = 0
+    """In how many services the nightly scan of manifests found a risk."""
     old_losses: tuple[str, ...] = ()
+    """The services that lost data and have changed since, without a kill that confirms a fix."""
     weeks: tuple[WeekCounts, ...] = ()
     blind_spots: tuple[Group, ...] = ()
+    """The services that passed, by what their kills could not see."""
     recovered: tuple[Group, ...] = ()
+    """The services with that status, as at most one group."""
     path_command: str | None = None
+    """A command that names a page to test for one of the ``recovered`` services."""
 
     @property
     def obstacles(self) -> list[tuple[str, tuple[Group, ...]]]:
-        """The groups under their headings."""
+        """The groups of services that get no kill or no clear result, under their headings."""
         headings = (
             ("No clear result", self.unjudged),
             ("Opted in, but currently never killed", self.blocked),
@@ -129,7 +137,7 @@ class Overview(Struct, frozen=True, rename="camel"):
     def groups(self) -> list[tuple[str, tuple[Group, ...]]]:
         """The recoveries, the passes with a blind spot, and then the obstacles."""
         headings = ((_RECOVERED, self.recovered), (_PASSED, self.blind_spots))
-        return [*(pair for pair in headings if pair[1]), *self.obstacles]
+        return [(heading, groups) for heading, groups in headings if groups] + self.obstacles
 
     @property
     def step_to_passes(self) -> str | None:
@@ -142,11 +150,13 @@ class Overview(Struct, frozen=True, rename="camel"):
 
     @property
     def recovered_in_short(self) -> str | None:
+        """A sentence that counts the services that only recovered, with the step to a pass."""
         step = f"To test what users get, set {CHECK_PATH}."
         return f"{_RECOVERED}: {self.recovered[0].in_short}. {step}" if self.recovered else None
 
     @property
     def blind_spots_in_short(self) -> str | None:
+        """A sentence that counts the services that passed, but weren't fully tested."""
         groups = ", ".join(group.in_short for group in self.blind_spots)
         return f"{_PASSED}: {groups}." if groups else None
 
@@ -159,6 +169,7 @@ class Overview(Struct, frozen=True, rename="camel"):
 
     @property
     def losses_in_short(self) -> str | None:
+        """A sentence on lost data, which must stay in sight until a retest confirms a fix."""
         if not self.old_losses:
             return None
         first, *others = self.old_losses
@@ -167,6 +178,7 @@ class Overview(Struct, frozen=True, rename="camel"):
 
     @property
     def risks_in_short(self) -> str | None:
+        """A sentence that points to ``chaosd risks``, if the nightly scan found any."""
         if not self.with_risks:
             return None
         services = several(self.with_risks, "service")
@@ -187,11 +199,11 @@ class Overview(Struct, frozen=True, rename="camel"):
         return " ".join(sentences) or None
 
     def members(self, group: str) -> tuple[str, Sequence[str]] | None:
-        """The title and the workloads of a cause or an obstacle, by its name in addresses."""
+        """Look up the title and the workloads of a cause or a group, by its name in URLs."""
         groups = {cause.id: (cause.title, cause.workloads) for cause in self.causes}
         for heading, obstacles in self.groups:
-            for each in obstacles:
-                groups[each.code] = f"{heading}: {each.in_short}", each.workloads
+            for obstacle in obstacles:
+                groups[obstacle.code] = f"{heading}: {obstacle.in_short}", obstacle.workloads
         return groups.get(group)
 
 
@@ -201,38 +213,41 @@ def build_overview(
     """Sum up services, given worst first. Their kills are known from ``begins`` on."""
     counts = Counts.of(Counter(service.status for service in services))
     spared = [(service.spared, service) for service in services if service.spared]
+    blocked = ((why, service) for why, service in spared if not why.is_intended)
+    left_out = ((why, service) for why, service in spared if why.is_intended)
     unjudged = ((service.unjudged, service) for service in services if service.unjudged)
     unseen = ((spot, service) for service in services for spot in find_unseen(service))
     recovered = [service for service in services if service.status is ServiceStatus.RECOVERED]
     tallies = (tally for service in recovered for tally in service.by_action)
     commands = (spot.command for tally in tallies for spot in tally.blind_spots)
+    fixed = 0
+    old_losses = []
+    for service in services:
+        # A fix that a calling service made counts for that caller alone.
+        if service.fixed:
+            fixed += any(now - fix.at <= FIXED_SPAN for fix in service.fixed if not fix.caller)
+        if service.to_retest and any(cause.code == LOSES_DATA for cause in service.to_retest):
+            old_losses.append(service.workload)
     return Overview(
         recovered=_group(((service.status, service) for service in recovered), _STAND_IN),
         path_command=next(filter(None, commands), None),
         counts=counts,
         causes=group_by_cause(services),
         unjudged=_group(unjudged, PHRASES),
-        blocked=_group((pair for pair in spared if not pair[0].is_intended), PHRASES),
-        left_out=_group((pair for pair in spared if pair[0].is_intended), PHRASES),
+        blocked=_group(blocked, PHRASES),
+        left_out=_group(left_out, PHRASES),
         blind_spots=_group(unseen, UNSEEN_PHRASES),
-        fixed=sum(_is_lately_fixed(service, now) for service in services if service.fixed),
+        fixed=fixed,
         with_risks=sum(bool(service.risks) for service in services),
-        old_losses=tuple(
-            service.workload
-            for service in services
-            if service.to_retest and any(each.code == LOSES_DATA for each in service.to_retest)
-        ),
+        old_losses=tuple(old_losses),
         weeks=tuple(_count_weeks(services, counts, begins, now.astimezone(ZoneInfo(zone)))),
     )
-
-
-def _is_lately_fixed(service: Judgement, now: datetime) -> bool:
-    return any(now - fix.at <= FIXED_SPAN for fix in service.fixed if not fix.caller)
 
 
 def _group[Code: str](
     pairs: Iterable[tuple[Code, Judgement]], phrases: Mapping[Code, str]
 ) -> tuple[Group, ...]:
+    """Group services by the code that each is paired with, the largest group first."""
     members: dict[Code, list[str]] = {}
     for obstacle, service in pairs:
         members.setdefault(obstacle, []).append(service.workload)
@@ -246,6 +261,10 @@ def _group[Code: str](
 def _count_weeks(
     services: Sequence[Judgement], current: Counts, begins: datetime, now: datetime
 ) -> Iterator[WeekCounts]:
+    """Count the statuses at the end of each week since ``begins``, in the time zone of ``now``.
+
+    The week that is under way gets the ``current`` counts.
+    """
     # In a large cluster, most services have the same past: they were never tested.
     pasts = Counter(service.status_changes for service in services)
     first_day = min(begins, now).astimezone(now.tzinfo).date()

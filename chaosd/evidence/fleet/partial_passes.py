@@ -1,12 +1,12 @@
-"""Find the blind spots behind which a service that passed may still fail its users.
+"""Find what the tests of a service that passed could not see, and where it may still fail users.
 
 "Passed" must not promise more than was tested. For example, web answered every test request at its
 Service during an eviction. But its users come through a load balancer, which chaosd didn't call,
-and which may have kept sending to the old pod. The report counts web under "Passed, but not fully
-tested". Its status stays the same.
+and which may have kept sending to the old pod. The report's overview counts web under "Passed, but
+not fully tested". Its status stays the same.
 
-Real clients count as not observed if the last kill of some kind checked none, or if a freeze
-couldn't judge open gRPC channels.
+The input is the service's entry in the report. It has a *tally* for each kind of failure, with the
+*blind spots* of the newest measured kill. Only two kinds of blind spot get a line in the overview.
 """
 
 from collections.abc import Iterable, Iterator
@@ -30,7 +30,7 @@ UNSEEN_PHRASES = {
     Unseen.BALANCER: "whose load balancer wasn't tested",
     Unseen.CALLERS: "whose real clients weren't observed",
 }
-"""What follows a number of services."""
+"""Each gap in words that follow a number of services."""
 
 
 def find_unseen(service: Judgement) -> Iterator[Unseen]:
@@ -42,10 +42,13 @@ def find_unseen(service: Judgement) -> Iterator[Unseen]:
     deciding = [eviction] if eviction and eviction.measured else service.by_action
     if _has_spot(deciding, Blind.LOAD_BALANCER):
         yield Unseen.BALANCER
+    # The loss of a leader or of all pods must fail clients, so it doesn't matter who observed them.
     judged = (tally for tally in service.by_action if not tally.action.costs_an_outage)
+    # The last kill of some kind checked no clients, or a freeze couldn't judge open gRPC channels.
     if _has_spot(judged, Blind.CALLERS, Blind.OPEN_CHANNELS):
         yield Unseen.CALLERS
 
 
 def _has_spot(tallies: Iterable[Tally], *codes: Blind) -> bool:
+    """Whether any of these kinds of failure was tested with one of these blind spots."""
     return any(spot.code in codes for tally in tallies for spot in tally.blind_spots)

@@ -1,20 +1,19 @@
 """Follow one workload through its kills: what is open, and which fixes are confirmed.
 
-A workload's status isn't simply its last result. A pass may be luck, a new setup may or may not be
-a fix, and a rollback brings a weakness back. So ``Progress`` replays the kills, oldest first, and
-keeps track of each finding. For example:
+A workload's status isn't simply its last result. A pass may be luck, a new *setup* (its probes,
+hooks, resources and the like) may or may not be a fix, and a rollback brings a weakness back. So
+``Progress`` replays the workload's *assessments* (what each kill proved of it), oldest first, and
+keeps track of each *finding*: a failure, or a weakness that a kill showed. For example:
 
     web drops connections in an eviction      open: it needs a fix
     its owner adds a preStop hook             unconfirmed: it awaits a retest
     the next eviction drops none              confirmed: it has passed
 
-After ``chaosd forgive``, a failure is *withdrawn*, and also awaits a retest.
+After ``chaosd forgive``, a failure is *withdrawn*, and also awaits a retest. Findings and their
+fixes expire with the original kill, after 90 days.
 
-Only this decides whether something is fixed. The report, ``after``, messages and the pages all ask
-it. Whether a kill may be repeated is another question: see ``later_kills``.
-
-A weakness that failed no kill, and disappears within one release, leaves the list but doesn't count
-as fixed. Findings and their fixes expire with the original kill.
+Only this module decides whether something is fixed. The report, a policy's ``after``, messages and
+the pages all ask it. Whether a kill may be repeated is another question: see ``later_kills``.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -44,7 +43,7 @@ FAILS_SOMETIMES = "It fails sometimes: a later kill passed, but chaosd saw no fi
 
 
 class ServiceStatus(StrEnum):
-    """What the kills of all kinds come to. Risks from the nightly scan don't count."""
+    """A workload's status in the report, from all its kills. Risks in its manifest don't count."""
 
     NEEDS_FIX = "needsFix"
     CHANGED = "changed"
@@ -86,27 +85,27 @@ class StatusChange(Struct, frozen=True, gc=False):
 
 
 class ToFix(Struct, frozen=True, rename="camel"):
-    """A weakness, or a failure that no weakness explains.
-
-    ``action`` is the kind of failure that last showed it; None if another workload was killed.
-    ``backend`` is the workload on whose frozen pod it stayed. ``has_failed``: the workload, or that
-    backend, did not survive a kill that showed it. ``fails_sometimes``: it has also passed that
-    test since, without a fix. ``is_withdrawn``: a person has forgiven it. ``is_cluster_dns``: the
-    workload is cluster DNS, and a node died with all its pods.
-    """
+    """One cause for which a workload needs a fix: a weakness, or a failure that none explains."""
 
     code: str
     action: FailureKind | None = None
+    """The kind of failure that last showed the cause; None if another workload was killed."""
     has_failed: bool = False
+    """Whether the workload, or its ``backend``, did not survive a kill that showed the cause."""
     remedy: str | None = None
+    """The suggested fix, as a patch or a sentence."""
     backend: str | None = None
+    """The workload to whose frozen pod this one stayed connected, if that is the cause."""
     fails_sometimes: bool = False
+    """Whether the workload has also passed that test since, without a fix."""
     is_withdrawn: bool = False
+    """Whether a person has forgiven the failure."""
     is_cluster_dns: bool = False
+    """Whether the workload is cluster DNS, and a node died with all its pods."""
 
     @property
     def cause(self) -> tuple[str, FailureKind | None]:
-        """What the report groups by. Failed callers have no known cause, so their kind counts."""
+        """What the report groups by. Unexplained failures are kept apart by their kind."""
         return self.code, self.action if self.code == NOT_SERVED else None
 
 
@@ -121,9 +120,10 @@ class Fixed(Struct, frozen=True):
 
 
 class Progress:
-    """Tracks a workload's findings and fixes, from its assessments and its present setup.
+    """A workload's findings and fixes. The constructor replays all kills, and the rest only reads.
 
-    ``withdrawals`` are the times at which a person withdrew its failures, in Unix seconds.
+    ``setup`` is the workload's present one. ``withdrawals`` are the times at which a person
+    withdrew its failures, in Unix seconds.
     """
 
     def __init__(
@@ -132,24 +132,28 @@ class Progress:
         setup: Revision = UNKNOWN,
         withdrawals: Iterable[int] = (),
     ) -> None:
-        self._withdrawals = sorted(withdrawals)  # those that are still to come
-        self._withdrawn: dict[object, Finding] = {}
-        self.withdrawn_kinds: set[FailureKind] = set()
-        """The kinds whose last failure was withdrawn, whether or not a pass has followed."""
+        # The findings by their key, in the four states that the module's docstring names.
         self._open: dict[object, Finding] = {}
         self._unconfirmed: dict[object, Finding] = {}
+        self._withdrawn: dict[object, Finding] = {}
         self._confirmed: dict[object, tuple[Finding, WorkloadAssessment]] = {}
+        """Each with the kill that confirmed its fix."""
+        self._withdrawals = sorted(withdrawals)  # those that the replay has yet to reach
+        self.withdrawn_kinds: set[FailureKind] = set()
+        """The kinds whose last failure was withdrawn, whether or not a pass has followed."""
         self._unknown: dict[str, str] = {}
         self._setup_result = ServiceStatus.UNTESTED
         """The status that the present setup has earned, apart from any findings."""
         self._passed_kinds: set[FailureKind] = set()
         self._doubted_kinds: set[FailureKind] = set()
-        """Those of the passed kinds whose last clear kill left the remaining pods timing out."""
+        """The passed kinds whose last clear kill left the remaining pods timing out."""
         self._newest: WorkloadAssessment | None = None
         self.changes: list[StatusChange] = []
-        """Oldest first. A new setup shows only with its first kill."""
-        for each_setup, of_setup in reversed([*by_setup(assessments, setup)]):
-            self._begin_setup(each_setup)
+        """The workload's past statuses, oldest first. A new setup shows only with its first kill.
+        """
+        # `by_setup` gives the setups, and the kills of each, newest first.
+        for past_setup, of_setup in reversed([*by_setup(assessments, setup)]):
+            self._begin_setup(past_setup)
             for assessment in reversed(of_setup):
                 while self._withdrawals and self._withdrawals[0] <= assessment.at.timestamp():
                     self._withdraw()
@@ -166,12 +170,15 @@ class Progress:
         setup: Revision = UNKNOWN,
         withdrawals: Iterable[int] = (),
     ) -> Progress:
-        """Follow one workload through those of the kills that hit it, and still count."""
+        """Follow one workload through the recorded kills that hit it in the last 90 days."""
         assessments = RecentAssessments((kill for kill in kills if workload in kill.workloads), now)
         return cls(assessments[workload] if workload in assessments else (), setup, withdrawals)
 
     def standing_of_failure(self, kind: FailureKind, subject: str | None = None) -> Standing:
-        """Judge its failures of one kind. Without a ``subject``, any dependency counts."""
+        """Return what has become of the workload's failures of one kind.
+
+        ``subject`` is the dependency of a cut. Without it, any dependency counts.
+        """
         return self._worst_standing(
             lambda finding: (
                 finding.weakness is None
@@ -181,20 +188,24 @@ class Progress:
         )
 
     def standing_of_weakness(self, key: str) -> Standing:
-        """Judge the weakness with this ``Weakness.key``."""
+        """Return what has become of the weakness with this ``Weakness.key``."""
         return self._worst_standing(lambda finding: finding.key == key)
 
     def _worst_standing(self, is_meant: Callable[[Finding], bool]) -> Standing:
-        findings: dict[Standing, Iterable[Finding]] = {
-            Standing.OPEN: (each for each in self._open.values() if not each.is_intermittent),
+        """Return the worst standing among the findings that ``is_meant`` selects."""
+        worst_first: dict[Standing, Iterable[Finding]] = {
+            Standing.OPEN: (
+                finding for finding in self._open.values() if not finding.is_intermittent
+            ),
             Standing.INTERMITTENT: self._open.values(),
             Standing.WITHDRAWN: self._withdrawn.values(),
             Standing.UNCONFIRMED: self._unconfirmed.values(),
             Standing.FIXED: (finding for finding, _ in self._list_fixes()),
         }
-        return next(
-            (each for each in findings if any(map(is_meant, findings[each]))), Standing.ABSENT
-        )
+        for standing, findings in worst_first.items():
+            if any(map(is_meant, findings)):
+                return standing
+        return Standing.ABSENT
 
     def _list_fixes(self) -> Iterator[tuple[Finding, WorkloadAssessment]]:
         """Yield the findings that a retest has closed, unless luck may have done that."""
@@ -205,10 +216,12 @@ class Progress:
     @property
     def has_failure_to_withdraw(self) -> bool:
         """Whether ``chaosd forgive`` would change the report."""
-        return any(each.may_be_withdrawn for each in (self._open | self._unconfirmed).values())
+        findings = (self._open | self._unconfirmed).values()
+        return any(finding.may_be_withdrawn for finding in findings)
 
     @property
     def status(self) -> ServiceStatus:
+        """The workload's status. Any finding that isn't settled outranks a pass."""
         if self._open:
             return ServiceStatus.NEEDS_FIX
         if self._unconfirmed or self._withdrawn:
@@ -217,19 +230,22 @@ class Progress:
 
     @property
     def unjudged(self) -> Unjudged | None:
-        """Why it can't be judged, if that is its status."""
-        is_unjudged = self.status is ServiceStatus.UNJUDGED
-        if is_unjudged and self._doubted_kinds:
+        """Why the workload has no clear result, if that is its status."""
+        if self.status is not ServiceStatus.UNJUDGED:
+            return None
+        if self._doubted_kinds:
             return Unjudged.SLOW_PODS
-        return why_unjudged(self._newest) if is_unjudged and self._newest else None
+        return why_unjudged(self._newest) if self._newest else None
 
     def _begin_setup(self, setup: Revision) -> None:
+        """Move on to the workload's next setup, which starts without results."""
+        # The change may have fixed what was open, but only a kill can confirm that.
         self._unconfirmed |= self._open
         self._open = {}
         self._unknown = {}
         self._setup_result = ServiceStatus.UNTESTED
         self._passed_kinds, self._doubted_kinds = set(), set()
-        # A rollback brings back what that setup showed.
+        # A rollback brings back what that setup showed, unless it was fixed within that setup.
         for key, (finding, retest) in [*self._confirmed.items()]:
             then = finding.assessment.revision
             if has_same_setup(then, setup) and not has_same_setup(then, retest.revision):
@@ -239,7 +255,7 @@ class Progress:
                 self._open[key] = self._unconfirmed.pop(key)
 
     def _withdraw(self) -> None:
-        """Apply the next withdrawal to the failures, and to the weaknesses of those kills."""
+        """Replay the next ``chaosd forgive``: withdraw failures, and their kills' weaknesses."""
         at = datetime.fromtimestamp(self._withdrawals.pop(0), UTC)
         for findings in (self._open, self._unconfirmed):
             for key, finding in [*findings.items()]:
@@ -251,20 +267,27 @@ class Progress:
             self.changes.append(StatusChange(at, self.status))
 
     def _add(self, assessment: WorkloadAssessment) -> None:
+        """Replay one kill: retest the earlier findings, open its own, and update the status."""
         if assessment.is_forgiven and self._withdrawals and not assessment.has_lost_data:
-            # Forgiving has replaced its verdict, but until then it had not recovered.
+            # Forgiving has replaced the kill's verdict. But the replay hasn't reached that
+            # withdrawal yet, and until then the workload had not recovered.
             assessment = replace(assessment, outcome=Outcome.FAILED, stayed_down=True)
         self._retest_withdrawn(assessment)
-        self._retest_old_setups(assessment)
+        # The findings of older setups have had their change, so they only need to be ruled out.
+        for key, finding in [*self._unconfirmed.items()]:
+            if finding.is_ruled_out_by(assessment):
+                self._confirmed[key] = self._unconfirmed.pop(key), assessment
         self._retest_this_setup(assessment)
         findings = [Finding(assessment, weakness) for weakness in assessment.stored_weaknesses]
         if assessment.has_own_failure:
             findings.append(Finding(assessment))
             self.withdrawn_kinds.discard(assessment.kind)
+        # The front door is the load balancer through which chaosd sent test requests.
         if any(finding.facts.is_at_front_door for finding in findings):
             self._drop_front_door_findings()
         elif BALANCER_LAGS in self._open:
-            # This kill's usual sleep would undo the longer one that the balancer needs.
+            # The balancer needs a long preStop sleep. Keep the open findings as they are: this
+            # kill's findings would suggest the usual, shorter sleep instead.
             findings = [
                 finding
                 for finding in findings
@@ -284,6 +307,7 @@ class Progress:
             return
         self._newest = assessment
         is_first_of_setup = self._setup_result is ServiceStatus.UNTESTED
+        # To withstand is to fail nothing in a test that could have failed, even a health check.
         has_withstood = assessment.has_withstood and not assessment.has_failed_probe
         if has_withstood and assessment.aim.tested is Tested.APPLICATION:
             if assessment.outcome is Outcome.SURVIVED:
@@ -292,8 +316,10 @@ class Progress:
                 self._setup_result = ServiceStatus.RECOVERED
             self._passed_kinds.add(assessment.kind)
             self._doubted_kinds.discard(assessment.kind)
+        # The remaining pods timed out, which puts an earlier pass of this kind in doubt.
         elif has_doubtful_timeouts(assessment) and assessment.kind in self._passed_kinds:
             self._doubted_kinds.add(assessment.kind)
+        # Any other kill without a pass leaves an earlier pass standing.
         elif loses_pass or self._setup_result is ServiceStatus.UNTESTED:
             self._setup_result = ServiceStatus.UNJUDGED
         if is_first_of_setup or self.changes[-1].status is not self.status:
@@ -311,6 +337,7 @@ class Progress:
         )
         self._withdrawn.pop(key, None)
         self._confirmed.pop(key, None)
+        # The failure is back, so its earlier fix is void, even if no weakness explained it then.
         self._confirmed.pop((finding.sort, frozenset()), None)
 
     def _drop_front_door_findings(self) -> None:
@@ -330,35 +357,33 @@ class Progress:
             elif finding.is_repeated_by(assessment) and (has_passed or assessment.failed):
                 del self._withdrawn[key]
 
-    def _retest_old_setups(self, assessment: WorkloadAssessment) -> None:
-        for key, finding in [*self._unconfirmed.items()]:
-            if finding.is_ruled_out_by(assessment):
-                self._confirmed[key] = self._unconfirmed.pop(key), assessment
-
     def _retest_this_setup(self, assessment: WorkloadAssessment) -> None:
-        """Close the open findings that this kill shows to be gone, and record confirmed fixes.
-
-        A survival alone ends no failure, since the same setup can fail one kill in two. The
-        weaknesses that explain such a failure stay too, because they have its fix.
-        """
+        """Close the open findings that this kill shows to be gone, and record confirmed fixes."""
         for code in assessment.shown.passed:
             self._unknown.pop(code, None)
         causes = {code for finding in self._open.values() for code in finding.explained_by}
         for key, finding in [*self._open.items()]:
             if finding.is_fixed_in(assessment):
                 self._confirmed[key] = self._open.pop(key), assessment
+            # A survival alone ends no failure, since the same setup can fail one kill in two.
             elif finding.weakness is None and finding.is_ruled_out_by(assessment):
                 self._open[key] = replace(finding, is_intermittent=True)
+            # A weakness that disappears within one release leaves the list, but doesn't count as
+            # fixed. If it explains an open failure, it stays, because it has that failure's fix.
             elif finding.weakness and key not in causes and finding.is_absent_from(assessment):
                 del self._open[key]
 
     def weaknesses(self, zone: str) -> Iterator[Weakness]:
-        """Yield lost data, the other failures from the newest on, and then the weaknesses."""
+        """Word the open findings: lost data, other failures from the newest on, then weaknesses.
+
+        Dates are in ``zone``.
+        """
         failures = [finding for finding in self._open.values() if not finding.weakness]
         failures.sort(
             key=lambda finding: (finding.assessment.has_lost_data, finding.assessment.at),
             reverse=True,
         )
+        # The same failure can be open with different explanations. It is told once.
         newest: dict[object, Finding] = {}
         for finding in failures:
             newest.setdefault(finding.sort, finding)
@@ -378,20 +403,19 @@ class Progress:
 
     @property
     def to_fix(self) -> tuple[ToFix, ...]:
+        """The causes of the open findings."""
         return _list_causes(self._open)
 
     @property
     def to_retest(self) -> tuple[ToFix, ...]:
         """What an earlier setup showed or a person withdrew, and no kill has retested since."""
-        withdrawn = (replace(each, is_withdrawn=True) for each in _list_causes(self._withdrawn))
+        withdrawn = (replace(cause, is_withdrawn=True) for cause in _list_causes(self._withdrawn))
         return *_list_causes(self._unconfirmed), *withdrawn
 
     @property
     def fixed(self) -> tuple[Fixed, ...]:
-        """The fixes that a kill has confirmed.
-
-        A failure that weaknesses explain is only fixed through them.
-        """
+        """The fixes that a kill has confirmed."""
+        # A failure that weaknesses explain is only fixed through them.
         return tuple(
             Fixed(finding.code, finding.assessment.kind, retest.at, retest.kill_id)
             for finding, retest in self._list_fixes()
@@ -400,15 +424,15 @@ class Progress:
 
 
 def _list_causes(findings: Mapping[object, Finding]) -> tuple[ToFix, ...]:
+    """Turn findings, given by their keys, into what there is to fix, without duplicates."""
     if not findings:
         return ()  # as for most of a fleet
-    with_failure = {key for finding in findings.values() for key in finding.explained_by}
-    intermittent = {
-        cause
-        for key, finding in findings.items()
-        if finding.is_intermittent
-        for cause in (key, *finding.explained_by)
-    }
+    with_failure: set[object] = set()
+    intermittent: set[object] = set()
+    for key, finding in findings.items():
+        with_failure.update(finding.explained_by)
+        if finding.is_intermittent:
+            intermittent.update((key, *finding.explained_by))
     causes = (
         ToFix(
             code=finding.code,
@@ -419,6 +443,7 @@ def _list_causes(findings: Mapping[object, Finding]) -> tuple[ToFix, ...]:
             is_cluster_dns=finding.assessment.is_cluster_dns,
         )
         for key, finding in findings.items()
+        # A failure that a listed weakness explains is no second cause. That weakness stands for it.
         if findings.keys().isdisjoint(finding.explained_by)
     )
     return tuple(dict.fromkeys(causes))

@@ -1,11 +1,12 @@
 """Sort the kills of the last 90 days by workload, in little memory.
 
-The history comes as one stream of kills, but the report judges one workload at a time. Keeping all
-assessments until their turn would take too much memory in a large fleet. So this keeps the kills,
-and assesses those of one workload when it is looked up.
+The history comes as one stream of kills, but the report judges one workload at a time. For that it
+needs the workload's *assessments*: what each kill proved of it. Keeping all of those until their
+turn would take too much memory in a large cluster. So this keeps the kills as JSON, and assesses
+those of one workload when it is looked up.
 
 For example, ``RecentAssessments(kills, now)["shop/Deployment/web"]`` gives what each of web's kills
-proved. It is no cache: it lasts for one report or scan.
+proved. It is no cache: it lasts for one report or scan, and each lookup does the work again.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -26,26 +27,21 @@ _DECODER = msgspec.json.Decoder(Kill)
 
 
 class RecentAssessments(Mapping[str, list[WorkloadAssessment]]):
-    """The assessments of each workload, in the order of the kills.
-
-    An assessment is several times as large as its kill's JSON. So most kills are kept as that, and
-    assessed at each lookup.
-    """
+    """The assessments of each workload, in the order of the kills. It reads ``kills`` once."""
 
     def __init__(self, kills: Iterable[Kill], now: datetime) -> None:
         self._entries: dict[str, list[WorkloadAssessment | bytes]] = {}
         begins = now - EVIDENCE_SPAN
         for kill in kills:
-            if kill.at >= begins:
-                self._add(kill)
-
-    def _add(self, kill: Kill) -> None:
-        # An unclear kill yields no workload, and a drain would be assessed again for each one.
-        if kill.unclear or len(kill.workloads) > 1:
-            for workload, assessment in assess_workloads(kill).items():
-                self._entries.setdefault(workload, []).append(assessment)
-        else:
-            self._entries.setdefault(kill.workload, []).append(to_json(kill))
+            if kill.at < begins:
+                continue
+            # Two kinds are assessed at once. A kill that may not have happened (`unclear`) must add
+            # no workload, and a drain would be assessed again for each of its workloads.
+            if kill.unclear or len(kill.workloads) > 1:
+                for workload, assessment in assess_workloads(kill).items():
+                    self._entries.setdefault(workload, []).append(assessment)
+            else:  # an assessment is several times as large as its kill's JSON
+                self._entries.setdefault(kill.workload, []).append(to_json(kill))
 
     @override
     def __getitem__(self, workload: str) -> list[WorkloadAssessment]:
@@ -55,10 +51,13 @@ class RecentAssessments(Mapping[str, list[WorkloadAssessment]]):
                 assessments.append(entry)
             else:
                 assessments += assess_workloads(_DECODER.decode(entry)).values()
+        # If one kill showed that a proxy answers test requests by itself, the passes of other kills
+        # with that request don't count.
         return without_false_passes(assessments)
 
     @override
     def __contains__(self, workload: object) -> bool:
+        # Mapping's own version would look the workload up, and so assess all its kills.
         return workload in self._entries
 
     @override

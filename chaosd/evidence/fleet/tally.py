@@ -5,11 +5,10 @@ because evictions say nothing about crashes. It also keeps kills without a measu
 those that were survived. For example, two passes, a failure and a kill that wasn't measured give
 "survived 2 of 3 evictions and recovered from 1 more eviction, serving not measured".
 
-A tally only counts. ``progress`` decides whether a failure still needs a fix.
-
-A kill counts for 90 days, unless it was inconclusive. A drain counts for each workload that lost a
-pod, by its own Service check. One that didn't recover counts only against workloads whose check
-failed.
+The input is the workload's *assessments*: what each kill of the last 90 days proved of it. A drain
+gives one for each workload that lost a pod, by chaosd's test requests to its Service. A drain that
+didn't recover counts only against workloads whose check failed. A *witness* is the owner's own test
+client. A tally only counts: ``progress`` decides whether a failure still needs a fix.
 """
 
 from collections.abc import Iterable, Sequence
@@ -21,6 +20,7 @@ from msgspec import Struct
 
 from chaosd.evidence.coverage import CHECKED_BY, Basis, BlindSpot, name_blind_spots
 from chaosd.evidence.fleet.failure_kind_status import Column, FailureKindStatus, Outdated
+from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.checks.table import what_counts
 from chaosd.evidence.wording.measurement import (
@@ -36,23 +36,13 @@ from chaosd.ledger.shown import Method, Served
 from chaosd.text import several
 
 _MAX_LATEST = 10
+"""Of how many dependencies a tally of cuts gives the newest figures."""
 
 
 class Tally(Struct, frozen=True, rename="camel"):
-    """How one workload came through one kind of failure.
+    """How one workload came through one kind of failure. The fields are public JSON.
 
-    Each of the ``kills`` is ``survived``, ``failed`` or ``unmeasured``. ``releases`` counts those
-    since the ``last`` kill (None if unknown). ``typical`` is the median recovery in seconds.
-    ``methods`` say how serving was checked, and ``no_service`` that there was nothing to check.
-    ``why`` explains the newest unmeasured kill, and ``why_method`` why the newest check used no
-    better method. ``latest`` has the figures of the newest freeze, loss of the leader or of all
-    pods, or kill with a witness. ``last_kill`` and ``last_failed_kill`` are ids of kills.
-    ``with_failed_probe`` counts the kills during which a probe failed, whatever their outcome.
-
-    ``only_recovered`` counts those of the ``unmeasured`` kills that have the outcome ``recovered``.
-    ``blind_spots`` are what the newest measurement could not see. ``witnessed`` counts the
-    kills that a witness judged, and ``lost_data`` those in which it lost writes. Reboots and
-    terminations ``without_drain`` have a tally of their own, beside those after a drain.
+    Each of the ``kills`` is ``survived``, ``failed`` or ``unmeasured``.
     """
 
     action: FailureKind
@@ -61,38 +51,53 @@ class Tally(Struct, frozen=True, rename="camel"):
     failed: int
     unmeasured: int
     recovered: int
+    """After how many of the kills its pods were Ready again in time, whatever else failed."""
     last: datetime
+    """The time of the newest kill."""
     releases: int | None = None
+    """How many rollouts came since then; None if unknown."""
     typical: int | None = None
+    """The median recovery, in seconds."""
     slowest: int | None = None
+    """The longest recovery, in seconds."""
     methods: tuple[Method, ...] = ()
+    """How chaosd checked whether it kept serving."""
     no_service: bool = False
+    """Whether a kill found no Service to check."""
     why: str = ""
+    """Why the newest unmeasured kill has no measurement."""
     why_method: str = ""
+    """Why the newest check used no better method."""
     latest: str | None = None
+    """The figures of the newest freeze, loss of the leader or of all pods, or witnessed kill."""
     last_kill: str | None = None
+    """The id of the newest kill. ``last_failed_kill`` is that of the newest failed one."""
     last_failed_kill: str | None = None
     with_failed_probe: int = 0
+    """In how many kills a probe (a query or URL) failed, whatever their outcome."""
     only_recovered: int = 0
+    """How many ``unmeasured`` kills failed no test, but had none that can give a pass."""
     blind_spots: tuple[BlindSpot, ...] = ()
+    """What the newest measurement could not see."""
     witnessed: int = 0
+    """How many kills a witness judged."""
     lost_data: int = 0
+    """In how many kills a witness lost writes."""
     without_drain: bool = False
+    """Reboots and terminations without a drain have their own tally, beside those with one."""
 
     @property
     def status(self) -> FailureKindStatus:
         """The status that the counts amount to. One failure outweighs any number of survivals."""
         if self.failed:
             return FailureKindStatus.FAILED
-        if not self.measured:
-            return (
-                FailureKindStatus.RECOVERED if self.only_recovered else FailureKindStatus.UNMEASURED
-            )
-        return FailureKindStatus.SURVIVED
+        if self.survived:
+            return FailureKindStatus.SURVIVED
+        return FailureKindStatus.RECOVERED if self.only_recovered else FailureKindStatus.UNMEASURED
 
     @property
     def measured(self) -> int:
-        """How many kills it either survived or didn't."""
+        """How many kills the workload either survived or failed."""
         return self.survived + self.failed
 
     @property
@@ -107,7 +112,7 @@ class Tally(Struct, frozen=True, rename="camel"):
 
     @property
     def column(self) -> Column:
-        """Where the report shows it."""
+        """The report's column for this kind of failure."""
         return Column(self.action, self.without_drain)
 
     @property
@@ -121,6 +126,7 @@ class Tally(Struct, frozen=True, rename="camel"):
         if self.witnessed:
             bases = (Basis.WITNESS, *map(Basis, self.methods))
             return f"checked by {' and '.join(CHECKED_BY[basis] for basis in bases)}"
+        # The loss of the leader or of all pods must cost an outage, so requests don't judge it.
         if self.action.extent is Extent.LEADER:
             return f"judged by {CHECKED_BY[Basis.FAILOVER]}" if self.missing < self.kills else ""
         if self.action.extent is Extent.ALL:
@@ -141,13 +147,14 @@ class Tally(Struct, frozen=True, rename="camel"):
         return f"{self._recovered_from(self.missing)}, {self.what_counts} not measured"
 
     def _recovered_from(self, count: int) -> str:
+        """Give a phrase such as "recovered from 3 evictions", with "more" if there were others."""
         singular, plural = self.nouns
         more = "more " if count < self.kills else ""
         return f"recovered from {several(count, more + singular, more + plural)}"
 
     @property
     def summary(self) -> str:
-        """The counts in words."""
+        """The counts in words, such as "survived 2 of 3 evictions"."""
         survived = f"survived {self.survived:,} of {several(self.measured, *self.nouns)}"
         recovered = self._recovered_from(self.unmeasured) if self.unmeasured else ""
         if self.missing:
@@ -158,49 +165,39 @@ class Tally(Struct, frozen=True, rename="camel"):
 
 
 def tallies(assessments: Iterable[WorkloadAssessment], release: str) -> tuple[Tally, ...]:
-    """Count a workload's kills, given newest first, by kind and worst first.
+    """Count a workload's kills, given newest first, for each kind. Kinds that failed come first.
 
-    ``release`` is the one that it has now.
+    ``release`` is the workload's present one, from which the rollouts since a kill are counted.
     """
     by_kind: dict[Column, list[WorkloadAssessment]] = {}
     for assessment in assessments:
+        # A kill that is pending, or in which something else interfered, is no evidence.
         if assessment.outcome.is_conclusive:
-            by_kind.setdefault(_column_of(assessment), []).append(assessment)
-    counted = (_tally(same_kind, release) for same_kind in by_kind.values())
+            column = Column(assessment.kind, assessment.without_drain)
+            by_kind.setdefault(column, []).append(assessment)
+    counted = (_count_kind(same_kind, release) for same_kind in by_kind.values())
     return tuple(sorted(counted, key=lambda tally: (not tally.failed, tally.kind)))
 
 
-def _column_of(assessment: WorkloadAssessment) -> Column:
-    return Column(assessment.kind, assessment.without_drain)
-
-
-def _tally(assessments: Sequence[WorkloadAssessment], release: str) -> Tally:
-    newest = assessments[0]
-    missing = [assessment for assessment in assessments if assessment.outcome is Outcome.UNMEASURED]
-    only_recovered = sum(assessment.outcome is Outcome.RECOVERED for assessment in assessments)
-    checked = next(
-        (
-            assessment
-            for assessment in assessments
-            if assessment.recovered and assessment.is_decided
-        ),
-        None,
-    )
-    judged = (
-        assessment.checks.result
-        for assessment in assessments
-        if assessment.measurement.is_check_judged
-    )
+def _count_kind(kills: Sequence[WorkloadAssessment], release: str) -> Tally:
+    """Count a workload's kills of one kind, given newest first."""
+    newest = kills[0]
+    failed = [kill for kill in kills if kill.failed]
+    missing = [kill for kill in kills if kill.outcome is Outcome.UNMEASURED]
+    only_recovered = sum(kill.outcome is Outcome.RECOVERED for kill in kills)
+    newest_measured = next((kill for kill in kills if kill.recovered and kill.is_decided), None)
+    # A check says how the workload was judged only if it had a result, and no witness replaced it.
+    judged = [kill.checks.result for kill in kills if kill.measurement.is_check_judged]
     checks = [check for check in judged if check.served is not Served.NOT_MEASURED]
     methods = {check.method for check in checks}
-    typical, slowest = recovery_times(assessments)
+    typical, slowest = recovery_times(kills)
     return Tally(
         action=newest.kind,
-        kills=len(assessments),
-        survived=sum(assessment.outcome is Outcome.SURVIVED for assessment in assessments),
-        failed=sum(assessment.failed for assessment in assessments),
+        kills=len(kills),
+        survived=sum(kill.outcome is Outcome.SURVIVED for kill in kills),
+        failed=len(failed),
         unmeasured=len(missing) + only_recovered,
-        recovered=sum(assessment.recovered for assessment in assessments),
+        recovered=sum(kill.recovered for kill in kills),
         last=newest.at,
         releases=releases_since(newest.revision.release, release),
         typical=typical,
@@ -208,55 +205,48 @@ def _tally(assessments: Sequence[WorkloadAssessment], release: str) -> Tally:
         methods=tuple(method for method in Method if method in methods),
         no_service=any(check.served is Served.NO_SERVICE for check in checks),
         why=explain_unmeasured(missing[0].measurement) if missing else "",
+        # Only a cut has a subject, and its `why` explains its result, not its method.
         why_method=checks[0].why if checks and checks[0].method and not newest.subject else "",
-        latest=_describe_latest(assessments),
+        latest=_describe_latest(kills),
         last_kill=newest.kill_id,
-        last_failed_kill=next(
-            (assessment.kill_id for assessment in assessments if assessment.failed), None
-        ),
-        with_failed_probe=sum(assessment.has_failed_probe for assessment in assessments),
+        last_failed_kill=failed[0].kill_id if failed else None,
+        with_failed_probe=sum(kill.has_failed_probe for kill in kills),
         only_recovered=only_recovered,
-        blind_spots=checked.coverage.blind_spots if checked else (),
-        witnessed=sum(
-            bool(assessment.witnessed) and assessment.is_decided for assessment in assessments
-        ),
-        lost_data=sum(assessment.has_lost_data for assessment in assessments),
+        blind_spots=newest_measured.coverage.blind_spots if newest_measured else (),
+        witnessed=sum(bool(kill.witnessed) and kill.is_decided for kill in kills),
+        lost_data=sum(kill.has_lost_data for kill in kills),
         without_drain=newest.without_drain,
     )
 
 
 def _describe_latest(assessments: Sequence[WorkloadAssessment]) -> str | None:
-    """The figures of the newest assessment, or of the newest for each dependency."""
-    newest: dict[str | None, WorkloadAssessment] = {}
+    """Give the figures of the newest kill, in a phrase that follows "it"; None if it has none."""
+    # A cut from one dependency (its subject) says nothing about another, so each has its newest.
+    newest: dict[str | None, Measurement] = {}
     for assessment in assessments:
-        newest.setdefault(assessment.subject, assessment)
-    measured = (assessment for assessment in newest.values() if has_figures(assessment.measurement))
-    return (
-        ". It ".join(
-            describe_measurement(assessment.measurement)
-            for assessment in islice(measured, _MAX_LATEST)
-        )
-        or None
-    )
+        newest.setdefault(assessment.subject, assessment.measurement)
+    measurements = islice(filter(has_figures, newest.values()), _MAX_LATEST)
+    return ". It ".join(map(describe_measurement, measurements)) or None
 
 
 def outdated_kinds(
     assessments: Iterable[WorkloadAssessment], counted: Iterable[Tally]
 ) -> tuple[Outdated, ...]:
-    """The kinds of failure among a workload's assessments of which none counts any more."""
+    """List the kinds of failure that a workload has met, but that have no tally in ``counted``.
+
+    Their kills no longer count, because the workload's setup (its probes and the like) has changed.
+    """
     current = {tally.column for tally in counted}
-    newest = {
-        column: Outdated(column.action, assessment.at, assessment.kill_id, column.without_drain)
-        for assessment in sorted(assessments, key=lambda assessment: assessment.at)
-        if assessment.outcome.is_conclusive
-        and assessment.kill_id
-        and (column := _column_of(assessment)) not in current
-    }
-    return tuple(newest[kind] for kind in sorted(newest))
+    newest = {}
+    for kill in sorted(assessments, key=lambda assessment: assessment.at):
+        column = Column(kill.kind, kill.without_drain)
+        if kill.outcome.is_conclusive and kill.kill_id and column not in current:
+            newest[column] = Outdated(kill.kind, kill.at, kill.kill_id, kill.without_drain)
+    return tuple(newest[column] for column in sorted(newest))
 
 
 def recovery_times(assessments: Iterable[WorkloadAssessment]) -> tuple[int | None, int | None]:
-    """The median and the longest recovery, in seconds."""
+    """Return the median and the longest recovery in seconds; both None if none was timed."""
     seconds = [
         assessment.seconds
         for assessment in assessments

@@ -1,9 +1,11 @@
-"""Add up the kills of each week: their outcomes, recovery times and failed test requests.
+"""Add up the recorded kills of each week: their outcomes, recovery times and failed test requests.
 
-This shows over time how much chaosd has tested, and what that has cost. For example, one week may
-have 80 kills, of which 3 weren't survived, and 120 failed test requests out of 20,000.
+The daemon exports these sums as metrics. They show over time how much chaosd has tested, and what
+that has cost. For example, one week may have 80 kills, of which 3 weren't survived, and 120 failed
+test requests out of 20,000. Those are the *tries* of the *Service check*: the requests or
+connections that chaosd itself sends to a workload's Service during a kill.
 
-It counts kills. The weeks in ``overview`` count services by their status instead.
+This module counts kills. The weeks in ``overview`` count services by their status instead.
 """
 
 from collections import Counter
@@ -23,24 +25,24 @@ from chaosd.ledger.shown import Served, ServiceCheck
 
 
 def request_checks(kill: Kill, workloads: Sequence[str]) -> list[ServiceCheck]:
-    """The Service checks of these workloads that were measured with requests or connections.
-
-    A workload that somebody else changed is left out: its failures may not be the kill's.
-    """
+    """List the Service checks of these workloads that sent tries and had a result."""
+    # If somebody else changed a workload meanwhile, its failures may not be the kill's.
     workloads = [name for name in workloads if name not in kill.shown.changes]
     checks = [*map(judge_figures(kill).checks.get, workloads)]
+    # The check of a kill that must cost an outage, such as the leader's, is stored apart.
     if kill.workload in workloads:
         checks.append(kill.shown.outage)
-    measured = (Served.YES, Served.NO)
-    judged = (check for check in checks if check and check.tries and check.served in measured)
-    return [*map(_with_excused, judged)]
-
-
-def _with_excused(check: ServiceCheck) -> ServiceCheck:
-    """Also count what a dead node cost until Kubernetes noticed it."""
-    if (dead := check.dead) is None:
-        return check
-    return replace(check, tries=check.tries + dead.tries, failed=check.failed + dead.failed)
+    counted = []
+    for check in checks:
+        if not (check and check.tries and check.served in (Served.YES, Served.NO)):
+            continue
+        # The time until Kubernetes noticed a dead node isn't judged, but it is part of the cost.
+        if dead := check.dead:
+            tries, failed = check.tries + dead.tries, check.failed + dead.failed
+            counted.append(replace(check, tries=tries, failed=failed))
+        else:
+            counted.append(check)
+    return counted
 
 
 @dataclass(slots=True)
@@ -54,16 +56,15 @@ class Week:
 
 
 def count_weeks(kills: Iterable[Kill], now: datetime, zone: str) -> dict[date, Week]:
-    """Add up the kills by the Monday of their week, for the weeks that began in the last 90 days.
-
-    Kills without an outcome yet, and those that chaosd may not have caused, are left out.
-    """
+    """Add up the kills by the Monday of their week in ``zone``, for the last 90 days."""
     local = ZoneInfo(zone)
     too_old = (now - EVIDENCE_SPAN).astimezone(local).date()
     weeks: dict[date, Week] = {}
     for kill in kills:
         day = kill.at.astimezone(local).date()
         monday = day - timedelta(days=day.weekday())
+        # A week that began earlier is incomplete. An unclear kill may not be chaosd's doing, and a
+        # node that was only tainted lost no pod.
         if monday <= too_old or kill.unclear or kill.action == TAINT:
             continue
         outcome = assess(kill).outcome
