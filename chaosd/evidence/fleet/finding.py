@@ -127,7 +127,7 @@ class Finding(Struct, frozen=True):
     def remedy(self) -> str:
         """The suggested fix, as a patch or a sentence; "" if there is none."""
         weaknesses = [self.weakness] if self.weakness else self.assessment.failures
-        return next((each.remedy for each in weaknesses if each.code == self.code), "")
+        return next((weakness.remedy for weakness in weaknesses if weakness.code == self.code), "")
 
     @property
     def explained_by(self) -> frozenset[str]:

@@ -83,11 +83,11 @@ class Judgement(Struct, frozen=True, rename="camel"):
     risks: int = 0
     """How many of the ``weaknesses`` are risks from the nightly scan."""
     unjudged: Unjudged | None = None
-    """Why it has no clear result, if that is its status."""
+    """Why the workload has no clear result, if that is its status."""
     spared: Spared | None = None
     """Why no policy kills it as it is."""
     status_changes: tuple[StatusChange, ...] = ()
-    """Its past statuses, oldest first."""
+    """The workload's past statuses, oldest first."""
     stuck_callers: tuple[str, ...] = ()
     """The workloads that stay connected to its frozen pods. That fix is theirs."""
     withdrawn: tuple[FailureKind, ...] = ()

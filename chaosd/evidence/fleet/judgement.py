@@ -311,7 +311,7 @@ class _Kills:
         self.fallen = cascades.weaknesses()
         """The weaknesses of workloads that keep failing when another one is killed."""
         self.coincidences = cascades.coincidences()
-        """The same for workloads that failed too seldom to rule out chance."""
+        """The workloads that failed during others' kills, but too seldom to rule out chance."""
 
     def of(self, workload: str) -> Sequence[WorkloadAssessment]:
         """Return what each recent kill proved of a workload."""

@@ -47,12 +47,13 @@ class ServiceStatus(StrEnum):
 
     NEEDS_FIX = "needsFix"
     CHANGED = "changed"
-    """It awaits a retest: its setup has changed since a finding, or a person withdrew a failure."""
+    """The workload awaits a retest: its setup changed after a finding, or a failure was
+    forgiven."""
     PASSED = "passed"
     RECOVERED = "recovered"
-    """It has withstood its tests, but those were only of a health check or of connections."""
+    """The workload failed no test, but only its health check or connections were tested."""
     UNJUDGED = "unjudged"
-    """It was Ready again, but its kills had no test that could have failed."""
+    """The workload was Ready again, but its kills had no test that could have failed."""
     UNTESTED = "untested"
     FORGOTTEN = "forgotten"
     """Only of past weeks: the kills that counted then are now too old to be known."""
@@ -63,14 +64,14 @@ class Standing(Enum):
 
     OPEN = auto()
     INTERMITTENT = auto()
-    """It fails sometimes: a pass followed, but not the change that a fix needs."""
+    """The workload fails sometimes: a pass followed, but not the change that a fix needs."""
     WITHDRAWN = auto()
-    """A person has forgiven it, and no kill has repeated the test since."""
+    """A person has forgiven the finding, and no kill has repeated the test since."""
     UNCONFIRMED = auto()
     """The setup has changed, and no kill has confirmed a fix."""
     FIXED = auto()
     ABSENT = auto()
-    """It is not on record, or has gone without a fix."""
+    """The finding is not on record, or has gone without a fix."""
 
     @property
     def needs_fix(self) -> bool:

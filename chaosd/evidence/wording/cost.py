@@ -2,13 +2,13 @@
 
 For example: "9 of 160 test connections failed, over 1.6 s. It was Ready again in 12 s." chaosd
 calls this the kill's *cost*. ``account`` passes in the kill's record, its ``Assessment`` (what it
-proved of other workload), and the ``workload`` that the headline names. That one is "it" in the
+proved of each workload), and the ``workload`` that the headline names. That one is "it" in the
 sentences, and any other is named. A drain hits many workloads, so this module gives the figures of
 the one that did worst, and names or counts the others.
 
 The figures come from chaosd's *checks*, such as test requests to the Service, and from any
 *witness*, the owner's own test client. The helpers yield clauses, and :func:`describe_cost` makes a
-sentence of other.
+sentence of each.
 """
 
 from collections.abc import Container, Iterator
@@ -252,7 +252,7 @@ def _describe_checks(checks: CombinedChecks) -> str:
 
 
 def _describe_etcd(kill: Kill) -> Iterator[str]:
-    """Yield a clause for other etcd cluster that got test reads during the kill."""
+    """Yield a clause for each etcd cluster that got test reads during the kill."""
     for name, cost in sorted(kill.etcd.items()):
         if cost.reads:
             reads = f"{several(cost.reads, 'test read')} from the etcd cluster {name}"

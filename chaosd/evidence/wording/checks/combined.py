@@ -99,7 +99,7 @@ class CombinedWording:
         return "; ".join((*list_figures(self._checks.main), *self._list_additional()))
 
     def _list_additional(self, *, skip_overruling: bool = False) -> Iterator[str]:
-        """Yield the long form of wording additional check that has something to tell."""
+        """Yield the long form of each additional check that has something to tell."""
         skipped = self._overruling if skip_overruling else None
         costs = (
             wording.cost(in_full=True) for wording in self._additional if wording is not skipped

@@ -43,9 +43,9 @@ class FrontDoorWording(AdditionalWording[FrontDoorCheck]):
             if door.served is Served.YES:
                 # The more pods share the requests, the longer a stopped one can go without any.
                 return f"{cost} (stopping up to {door.pods / 2:g} s too early could be missed)"
-            return (
-                cost if door.served is Served.NO else f"{cost}, which is inconclusive: {door.why}"
-            )
+            if door.served is Served.NO:
+                return cost
+            return f"{cost}, which is inconclusive: {door.why}"
         if not (self.check.is_door_measured or door.failed):
             return None
         if door.served is Served.NO:
