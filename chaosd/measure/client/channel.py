@@ -1,15 +1,18 @@
-"""A gRPC connection, on which chaosd makes the standard health call and waits for GOAWAY.
+"""A minimal gRPC client, with which chaosd tests a gRPC port during a kill.
 
-``h2`` is imported only when a port speaks gRPC.
+chaosd doesn't know an application's methods, so it makes only the standard health call. Even
+"unimplemented" shows that the server answers. A connection can also be left open, to see whether a
+stopping pod sends GOAWAY, the HTTP/2 frame that tells clients to go elsewhere. This module only
+reports statuses and raises errors. Its callers decide what counts as a failure.
 """
 
 import ssl
 from contextlib import suppress
 
-lazy from h2 import events
-lazy from h2.connection import H2Connection
-lazy from h2.events import ConnectionTerminated, Event
-lazy from h2.exceptions import H2Error
+# Not lazy: an import in the middle of a kill would delay its samples.
+from h2 import events
+from h2.connection import H2Connection
+from h2.exceptions import H2Error
 
 from chaosd.http import Deadline
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, USER_AGENT, BadAnswer, Sockets, Wire
@@ -30,7 +33,10 @@ class GoAway(Exception):
 
 
 class Channel(Wire):
-    """An HTTP/2 connection. All methods can raise OSError and GoAway."""
+    """An HTTP/2 connection to a gRPC server. All methods can raise OSError and GoAway.
+
+    ``host`` is the name that calls and the TLS handshake ask for.
+    """
 
     protocol = "h2"
     max_bytes = 64 * 1024
@@ -52,13 +58,13 @@ class Channel(Wire):
         self.has_spoken = False
         """Whether the peer has sent a frame of HTTP/2."""
         self.grpc_status: int | None = None
-        """That of the health call, if it had one."""
+        """The gRPC status of the last health call, if it had one."""
         self.headers: dict[bytes, bytes] = {}
-        """Those that began the answer to the health call."""
+        """The headers that began the answer to the last health call."""
         super().__init__(address, port, deadline, host if tls else None, sockets)
 
     def check_health(self, deadline: Deadline) -> int:
-        """Make one health call, and return its HTTP status.
+        """Make one health call, return its HTTP status, and set ``grpc_status`` and ``headers``.
 
         The gRPC status only tells a proxy's answers apart: "unimplemented" is an answer too.
         """
@@ -93,43 +99,45 @@ class Channel(Wire):
             "user-agent": USER_AGENT,
         }
         stream = self._h2.get_next_available_stream_id()
-        if stream == 1:
+        if stream == 1:  # the first call on this connection
             self._h2.initiate_connection()
         try:
             self._h2.send_headers(stream, list(headers.items()))
             self._h2.send_data(stream, _EMPTY_MESSAGE, end_stream=True)
         except H2Error as error:  # the peer's settings allow no further stream, or no data
             raise BadAnswer("it accepts no further call") from error
-        self.received = 0
+        self.received = 0  # each call gets ``max_bytes`` of its own
         self.send(self._h2.data_to_send(), deadline)
 
     def idle(self, deadline: Deadline) -> None:
-        """Answer the server's pings until the deadline."""
+        """Keep the connection open until the deadline, and answer the server's pings."""
         with suppress(TimeoutError):
             while True:
                 self._read_frame(deadline)
 
-    def _read_frame(self, deadline: Deadline) -> list[Event]:
-        """Read one frame. Given several, ``h2`` would lose a GOAWAY that a PING follows."""
+    def _read_frame(self, deadline: Deadline) -> list[events.Event]:
+        """Read one HTTP/2 frame, send the reply that it needs, and return its events."""
+        # Exactly one: given several, h2 would lose a GOAWAY that a PING follows.
         self._fill(_FRAME_HEADER_BYTES, deadline)
         if (length := int.from_bytes(self._frame[:3])) > _MAX_FRAME_BYTES:
             raise BadAnswer(_NOT_HTTP2)
         self._fill(_FRAME_HEADER_BYTES + length, deadline)
         frame, self._frame = self._frame, b""
         try:
-            events = self._h2.receive_data(frame)
+            received = self._h2.receive_data(frame)
         except (H2Error, ValueError) as error:
             raise BadAnswer(_NOT_HTTP2) from error
         self.has_spoken = True
-        for event in events:
-            if isinstance(event, ConnectionTerminated):
+        for event in received:
+            if isinstance(event, events.ConnectionTerminated):
                 raise GoAway(event.error_code or 0)
         if reply := self._h2.data_to_send():
             with suppress(OSError):  # a GOAWAY may still wait to be read
                 self.send(reply, deadline)
-        return events
+        return received
 
     def _fill(self, size: int, deadline: Deadline) -> None:
+        """Read until the current frame has ``size`` bytes, and never beyond."""
         while len(self._frame) < size:
             if not (data := self.receive(deadline, size - len(self._frame))):
                 raise ConnectionAbortedError("the connection was closed")
@@ -139,23 +147,27 @@ class Channel(Wire):
 def call_health(
     address: str, port: int, host: str, deadline: Deadline, sockets: Sockets = SYSTEM_SOCKETS
 ) -> tuple[Channel, int]:
-    """Connect and make the health call. Returns the open channel, and the HTTP status.
+    """Connect and make the health call. Return the open channel, and the HTTP status.
 
-    Nothing in a pod says whether a gRPC port uses TLS, so that is tried if the peer rejects plain
-    HTTP/2. Raises OSError and GoAway.
+    Raises OSError and GoAway.
     """
     channel = Channel(address, port, host, deadline, sockets, tls=False)
     try:
-        return _called(channel, deadline)
+        return _call_or_close(channel, deadline)
     except OSError as error:
         if channel.has_spoken or isinstance(error, TimeoutError):
             raise
+        # Nothing in a pod says whether a gRPC port uses TLS. The peer has rejected plain HTTP/2, so
+        # try TLS. If that is rejected too, the first error counts.
         with suppress(ssl.SSLError, ConnectionError):
-            return _called(Channel(address, port, host, deadline, sockets, tls=True), deadline)
+            return _call_or_close(
+                Channel(address, port, host, deadline, sockets, tls=True), deadline
+            )
         raise
 
 
-def _called(channel: Channel, deadline: Deadline) -> tuple[Channel, int]:
+def _call_or_close(channel: Channel, deadline: Deadline) -> tuple[Channel, int]:
+    """Make the health call on a new channel, and close the channel if that fails."""
     try:
         return channel, channel.check_health(deadline)
     except BaseException:

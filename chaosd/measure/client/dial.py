@@ -1,4 +1,15 @@
-"""The traffic of the Service check and the shutdown probe: new connections, and single requests."""
+"""Sends chaosd's test traffic during a kill, and decides which answers are failures.
+
+A *try* is one new connection, with at most one request: a GET or gRPC's health call. :func:`dial`
+makes one, and returns a ``Sample``. A :class:`Dialer` keeps trying a Service from before the kill
+until it is stopped, and collects the samples from which the Service check decides whether the
+workload kept serving.
+
+What fails a request depends on the ``Request``. If it is ``strict``, the workload's owner has named
+its path, and a 4xx or 5xx is a failure. Otherwise it is a health check, and any answer of the
+application will do. If it ``is_proxied``, the errors of the proxy in front of the application are
+failures too.
+"""
 
 import errno
 import re
@@ -35,6 +46,7 @@ type Start = Callable[[Callable[[], None]], object]
 """Runs something on a thread of its own."""
 
 EVERY = 0.1
+"""Seconds between two tries."""
 TIMEOUT = 2.0
 """Real seconds for one try of a Service, from its connection to its answer."""
 _MIN_SILENCE = 0.75
@@ -43,16 +55,17 @@ _RESET_WITHIN = 0.05  # real seconds: a proxy accepts first, and resets if its p
 _TRIES_PER_REQUEST = 5
 """Only every fifth try requests a probe's path, whose handler often queries a database. Control
 tries are as rare. Behind a proxy every try is a request, since connections show nothing."""
-_CONTROL_STEP = 2  # which of those five tries a control goes with
+# With which of those five tries an untouched pod is tried, and with which another workload's pod.
+_CONTROL_STEP = 2
 _SIBLING_STEP = 4
 _TRIES_PER_FREEZE_REQUEST = 2
 """In a freeze only requests show anything, so they are more frequent."""
-_TOO_MANY_REQUESTS = 429
 _REDIRECTS = (301, 302, 303, 307, 308)
 _LOCATION_PATH = re.compile(rb"\nlocation:[ \t]*(?:https?://[^/?#\s]*)?(\S*)", re.IGNORECASE)
 LOCAL_ERRNOS = frozenset(
     {errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM, errno.EADDRNOTAVAIL}
 )
+"""The errors that mean that this process is out of files, memory or ports."""
 
 
 def dial(
@@ -65,10 +78,11 @@ def dial(
     *,
     sockets: Sockets = SYSTEM_SOCKETS,
 ) -> Sample | None:
-    """Open a connection and send the request. Without one, wait ``linger`` seconds for a reset.
+    """Make one try: open a connection, and send the request if there is one.
 
-    Returns None if this process is out of resources, which says nothing about the other side,
-    or if a gRPC server asked its callers to go elsewhere.
+    ``at`` is the time that the sample gets. Without a request, it waits ``linger`` seconds for a
+    reset. Returns None if the try says nothing about the other side: this process is out of
+    resources, or a gRPC server asked its callers to go elsewhere.
     """
     deadline = Deadline(timeout)
     try:
@@ -77,7 +91,9 @@ def dial(
             channel.close()
             return judge_call(at, status, channel, request)
         if request is not None:
-            return _get(at, address, port, request, deadline, sockets)
+            tls_host = request.host if request.tls else None
+            with closing(HttpConnection(address, port, deadline, tls_host, sockets)) as http:
+                return _get(at, http, request, deadline)
         with sockets.connect(address, port, timeout) as connection:
             if linger:
                 connection.settimeout(linger)
@@ -93,6 +109,8 @@ def dial(
 def judge_error(at: float, error: OSError, timeout: float) -> Sample | None:
     """Describe a try that got no response; None if this process was out of resources."""
     if isinstance(error, TimeoutError):
+        # It is a hang only if the peer accepted quickly and then was silent. Any other timeout may
+        # be the network's, or a pause of this process.
         has_hung = isinstance(error, Silence) and error.seconds >= _MIN_SILENCE * timeout
         return Sample(at, f"no answer within {timeout:g} s", has_hung=has_hung, is_timeout=True)
     if error.errno in LOCAL_ERRNOS:
@@ -102,17 +120,22 @@ def judge_error(at: float, error: OSError, timeout: float) -> Sample | None:
 
 
 def judge_answer(at: float, status: int, head: bytes, body: bytes, request: Request) -> Sample:
-    """Decide whether a response is a failure, from its head and the start of its body."""
+    """Turn an HTTP response into a sample, which has an ``error`` if it is a failure.
+
+    ``head`` is the status line with the headers, and ``body`` the first bytes of the body.
+    """
     has_mark = has_envoy_mark(head)
     is_from_proxy = (
         is_proxy_error(status, body, is_proxied=request.is_proxied)
         or (request.is_proxied and status in GATEWAY_ERRORS)
+        # Envoy marks what it passes on. If earlier answers had that mark, this 503 is its own.
         or (request.expects_mark and not has_mark and status == HTTPStatus.SERVICE_UNAVAILABLE)
     )
     # A proxy without its routes or rules answers 404 or 403. Only a rate limit is chaosd's doing.
-    has_failed = request.strict and status >= 400 and status != _TOO_MANY_REQUESTS
+    has_failed = request.strict and status >= 400 and status != HTTPStatus.TOO_MANY_REQUESTS
     error = f"status {status}" if has_failed or (request.is_proxied and is_from_proxy) else ""
-    # Behind a proxy, a server rarely knows its scheme and host. Neither is ever followed.
+    # Notice a redirect from /path to /path/. Only the path is compared, since a server behind a
+    # proxy rarely knows its scheme and host. chaosd never follows those.
     location = _LOCATION_PATH.search(head) if status in _REDIRECTS else None
     wants_slash = location is not None and location[1] == request.with_slash().path.encode()
     return Sample(
@@ -121,41 +144,44 @@ def judge_answer(at: float, status: int, head: bytes, body: bytes, request: Requ
 
 
 def judge_call(at: float, status: int, channel: Channel, request: Request) -> Sample:
-    """Decide whether the last health call on a channel has failed."""
+    """Turn the last gRPC health call on a channel into a sample. ``status`` is its HTTP status.
+
+    gRPC sends its errors with status 200, so the sample may get an HTTP status that stands for one.
+    """
+    # Envoy has no route for the call, so it never reached the application.
     if request.is_proxied and is_unrouted_call(channel.headers):
         return Sample(at, status=HTTPStatus.NOT_FOUND.value)
     grpc_status = channel.grpc_status
     if not request.is_proxied and grpc_status in GRPC_OF_PROXY:
         # An unknown proxy may have sent it. Like a 503, it accuses nobody, but is no success.
         return Sample(at, status=HTTPStatus.SERVICE_UNAVAILABLE.value, grpc_status=grpc_status)
+    # The application has answered, even if only that it has no health service.
     if not request.is_proxied or grpc_status in GRPC_OF_APPLICATION:
         return Sample(at, status=status)
     if grpc_status in GRPC_OF_PROXY:
         return Sample(at, f"gRPC status {grpc_status}", status, is_from_proxy=True)
     if status in (*GATEWAY_ERRORS, HTTPStatus.SERVICE_UNAVAILABLE):  # UNAVAILABLE to a client
         return Sample(at, f"status {status}", status, is_from_proxy=True)
+    # Any other gRPC status may be a proxy's denial, which is neither a failure nor a success.
     is_denied = status == HTTPStatus.OK and grpc_status is not None
     return Sample(at, status=HTTPStatus.FORBIDDEN.value if is_denied else status)
 
 
-def _get(
-    at: float, address: str, port: int, request: Request, deadline: Deadline, sockets: Sockets
-) -> Sample:
+def _get(at: float, connection: HttpConnection, request: Request, deadline: Deadline) -> Sample:
     """Send a GET, and judge its answer. Raises OSError."""
-    tls_host = request.host if request.tls else None
-    with closing(HttpConnection(address, port, deadline, tls_host, sockets)) as connection:
-        try:
-            status = connection.get(
-                request.host, request.path, deadline, proto=request.headers.proto
-            )
-        except BadAnswer, ClosedEarly:
-            return Sample(at, NO_ANSWER)
-        body = connection.discard_rest(deadline)
-        return judge_answer(at, status, connection.head_so_far, body, request)
+    try:
+        status = connection.get(request.host, request.path, deadline, proto=request.headers.proto)
+    except BadAnswer, ClosedEarly:
+        return Sample(at, NO_ANSWER)
+    body = connection.discard_rest(deadline)
+    return judge_answer(at, status, connection.head_so_far, body, request)
 
 
 class Dialer:
-    """Tries a Service ten times a second and, as a control, the pods in ``controls``.
+    """Tries a Service ten times a second, and keeps the samples. :meth:`run` needs its own thread.
+
+    ``route`` says where and what to send. Now and then, it also tries a pod that the kill leaves
+    alone, at ``pod_port``. If such a *control* fails too, the network may be at fault.
 
     No try waits for another, so that one that hangs can't hide later failures. But threads are
     reused: on a busy node, starting one blocks until the kernel runs it. Times are on the boot
@@ -178,8 +204,9 @@ class Dialer:
         self.controls: Mapping[str, str] = {}
         """The addresses of untouched pods, by UID. Replace the mapping; never mutate it."""
         self.victim: str | None = None
-        """The address of a pod that gets the request too, until it fails more than noise does."""
-        self._of_victim: list[Sample] = []
+        """The address of the pod whose application is hit behind its proxy. It gets the request
+        too, until it clearly fails, which proves that the request reaches the application."""
+        self._victim_tries: list[Sample] = []
         self._has_victim_failed = False
         self.siblings: Mapping[str, str] = {}
         """Like ``controls``, for other workloads behind the Service. They have their own turns."""
@@ -203,6 +230,7 @@ class Dialer:
         self._in_flight = 0
         self._threads = 0
         self._waiting: SimpleQueue[Callable[[], None] | None] = SimpleQueue()  # None ends a thread
+        # Each sample has the UID of its control pod, or None if it is of the Service.
         self._tries: list[tuple[str | None, Sample]] = []
 
     @property
@@ -218,7 +246,7 @@ class Dialer:
             self.stop()
 
     def run(self) -> None:
-        """Begin tries until it is stopped."""
+        """Keep beginning tries until :meth:`stop` is called."""
         try:
             self._settle_route()
             self._keep_trying()
@@ -232,6 +260,7 @@ class Dialer:
         return dial(at, address, port, request, self.timeout, linger, sockets=self._sockets)
 
     def _settle_route(self) -> None:
+        """If the route's request is a guess, try it once, and fall back if a proxy rejects it."""
         route = self._route
 
         def send(request: Request) -> Sample | None:
@@ -244,10 +273,12 @@ class Dialer:
             if self._stopped.wait(self._clock.real(EVERY)):
                 return
         self._route = settled
+        # The fallback only reads the Service's endpoints, so there is nothing to send.
         if route.fallback and settled.method is Method.ENDPOINTS:
             self.stop()
 
     def _keep_trying(self) -> None:
+        """Begin the tries that are due in each round: of the Service, a control and the victim."""
         number = 0
         while not self._stopped.is_set():
             route = self._route
@@ -259,12 +290,13 @@ class Dialer:
                 self._begin(None, route.address, route.port, request)
             elif number % _TRIES_PER_FREEZE_REQUEST == 0:
                 self._begin(None, route.address, route.port, route.request)
+            # In two of five rounds, one untouched pod is tried too. The pods take turns.
             pods = {_CONTROL_STEP: self.controls, _SIBLING_STEP: self.siblings}.get(step, {})
             if controls := sorted(pods.items()):
                 uid, address = controls[turn % len(controls)]
                 request = None if self._controls_only_connect else route.request
                 self._begin(uid, address, self._pod_port, request)
-            # A crash can be over within a second.
+            # A crash can be over within a second, so its victim is asked in each round.
             if self.victim and (step == 0 or not route.only_requests):
                 self._submit(self._ask_victim)
             number += 1
@@ -274,6 +306,7 @@ class Dialer:
         self._submit(partial(self._try, control, address, port, request))
 
     def _submit(self, try_once: Callable[[], None]) -> None:
+        """Hand a try to an idle thread, and start another thread if all are busy."""
         with self._changed:
             self._in_flight += 1
             are_all_busy = self._in_flight > self._threads
@@ -288,6 +321,7 @@ class Dialer:
         self._waiting.put(try_once)
 
     def _work(self) -> None:
+        """Run the waiting tries, one after the other, on one of the reused threads."""
         try:
             while try_once := self._waiting.get():
                 try_once()
@@ -296,6 +330,7 @@ class Dialer:
                 self._threads -= 1
 
     def _try(self, control: str | None, address: str, port: int, request: Request | None) -> None:
+        """Try the Service, or the pod with the UID ``control``, and record the sample."""
         tried = None
         try:
             if not self._is_permitted():
@@ -315,6 +350,7 @@ class Dialer:
             self._end(control, tried)
 
     def _ask_victim(self) -> None:
+        """Send the request to the victim's proxy, unless the victim has clearly failed already."""
         try:
             address, route = self.victim, self._route
             if not (address and route.request and route.is_aimed_at_application):
@@ -324,32 +360,35 @@ class Dialer:
             if tried := self._dial(0.0, address, self._pod_port, route.request):
                 with self._changed:
                     # Timed by its end: a proxy may hold a request until the application is back.
-                    self._of_victim.append(replace(tried, at=self._clock.boot()))
+                    self._victim_tries.append(replace(tried, at=self._clock.boot()))
+                    # A healthy application fails some requests too. Of that kind, it takes several
+                    # in a row.
                     is_noise = route.request.strict and tried.may_be_noise
-                    is_run = all(each.error for each in self._of_victim[-MIN_STRETCH:])
+                    is_run = all(last.error for last in self._victim_tries[-MIN_STRETCH:])
                     self._has_victim_failed |= is_run or (bool(tried.error) and not is_noise)
         finally:
             self._end(None, None)
 
-    def _note_mark(self) -> None:
-        request = self._route.request
-        if request and request.is_proxied and not request.expects_mark:
-            self._route = replace(self._route, request=replace(request, expects_mark=True))
-
     def _end(self, control: str | None, tried: Sample | None) -> None:
+        """Count a try as finished, and record its sample if it has one."""
         with self._changed:
             self._in_flight -= 1
-            if tried is not None:
-                self._tries.append((control, tried))
-                if tried.has_mark and control is None:
-                    self._note_mark()
-                if tried.error and control is None:
-                    first = self.first_failure
-                    self.first_failure = first if first and first.at <= tried.at else tried
-            self._changed.notify_all()
+            self._changed.notify_all()  # waiters wake up only once the lock is released
+            if tried is None:
+                return
+            self._tries.append((control, tried))
+            if control is not None:
+                return
+            # Envoy marks the answers that it passes on. From here on, an unmarked 503 is its own.
+            request = self._route.request
+            if tried.has_mark and request and request.is_proxied and not request.expects_mark:
+                self._route = replace(self._route, request=replace(request, expects_mark=True))
+            if tried.error and (self.first_failure is None or tried.at < self.first_failure.at):
+                self.first_failure = tried
 
     @property
     def running(self) -> bool:
+        """Whether new tries still begin."""
         return not self._stopped.is_set()
 
     def stop(self) -> None:
@@ -380,4 +419,4 @@ class Dialer:
     def victim_tries(self) -> list[Sample]:
         """List the finished tries of the victim, each with the time at which it ended."""
         with self._changed:
-            return list(self._of_victim)
+            return list(self._victim_tries)

@@ -1,7 +1,12 @@
-"""Send a GET over HTTP/1.1, and read as much of its response as a check needs.
+"""The HTTP/1.1 client with which chaosd sends test requests to a workload during a kill.
 
-h11 decides where a body ends and whether the connection stays open. It gets only the headers that
-say so: it rejects sloppy ones that real callers accept, and a long one can cost it seconds of CPU.
+It sends only GETs, and reads only what a check needs: the status, the *head* (status line and
+headers), the first bytes of the body, and whether the response was complete. Its callers decide
+what is a failure. A workload may answer anything, so each part has a limit.
+
+The library h11 decides where a body ends and whether the connection stays open. It gets only the
+headers that say so (the *framing*): it rejects sloppy ones that real callers accept, and a long one
+can cost it seconds of CPU.
 """
 
 import re
@@ -42,7 +47,8 @@ class HttpConnection(Wire):
     """
 
     max_pieces = 100
-    """For a head, and again for a body. A server that drips single bytes must not cost CPU."""
+    """In how many pieces a head may come, and again a body. A server that drips single bytes must
+    not cost CPU."""
 
     def __init__(
         self,
@@ -54,9 +60,9 @@ class HttpConnection(Wire):
     ) -> None:
         super().__init__(address, port, deadline, tls_host, sockets)
         self.is_closed = False
-        """Whether the peer was seen to close it."""
+        """Whether the peer was seen to close the connection."""
         self.is_kept = False
-        """Whether it may be used for another request."""
+        """Whether the connection may be used for another request."""
         self._buffer = b""  # begins with the current head
         self._head_reads = 0
         self._response_start = 0  # how many bytes earlier responses had
@@ -72,7 +78,8 @@ class HttpConnection(Wire):
     ) -> int:
         """Send a GET, and return its final status as soon as that arrives.
 
-        Interim responses, such as 103 Early Hints, are skipped. ``proto`` is ``X-Forwarded-Proto``.
+        Interim responses, such as 103 Early Hints, are skipped. With ``keep``, the server isn't
+        asked to close the connection. ``proto`` is the value of ``X-Forwarded-Proto``.
         """
         self.is_kept, self._buffer, self._head_reads = False, b"", 0
         self._response_start = self.received
@@ -81,7 +88,11 @@ class HttpConnection(Wire):
         head += "\r\n" if keep else "Connection: close\r\n\r\n"
         self.send(head.encode("ascii"), deadline)
         for _ in range(_MAX_INTERIM_RESPONSES):
-            status = self._read_status(deadline)
+            while len(self._buffer) < _STATUS_BYTES:
+                self._receive_head(deadline)
+            if not (status_line := _STATUS.match(self._buffer)):
+                raise BadAnswer(NO_ANSWER)
+            status = int(status_line[1])
             if status >= HTTPStatus.OK or status == HTTPStatus.SWITCHING_PROTOCOLS:
                 return status
             interim = self.read_head(deadline)
@@ -92,6 +103,7 @@ class HttpConnection(Wire):
         """Wait for all headers, and return them as they were sent, with the status line."""
         start = 0
         while not (end := _END_OF_HEAD.search(self._buffer, start)):
+            # The end of the head may lie across two reads. What came before needs no second search.
             start = max(0, len(self._buffer) - len(b"\n\r\r"))
             self._receive_head(deadline)
         return self._buffer[: end.end()]
@@ -100,24 +112,24 @@ class HttpConnection(Wire):
         """Read the body, and return its first bytes. Raises ClosedEarly if it is cut short."""
         head = self.read_head(deadline)
         self._buffer = self._buffer[len(head) :]
-        parser = _body_parser(head)
+        parser = _build_body_parser(head)
         start = b""
         for _ in range(self.max_pieces):
             event = self._next_event(parser, deadline)
             if isinstance(event, h11.Data):
                 start += event.data[: _BODY_START_BYTES - len(start)]
             elif isinstance(event, h11.EndOfMessage):
-                has_surplus = bool(self._buffer or parser.trailing_data[0])
-                self.is_kept = parser.their_state is h11.DONE and not (
-                    has_surplus or self.is_closed
-                )
+                # Bytes beyond the response would be taken for the answer to the next request.
+                is_spoiled = bool(self._buffer or parser.trailing_data[0]) or self.is_closed
+                self.is_kept = parser.their_state is h11.DONE and not is_spoiled
                 return start
         raise BadAnswer(f"it answered in more than {self.max_pieces:,} pieces")
 
     def discard_rest(self, deadline: Deadline) -> bytes:
-        """Read on without parsing, or the server would log a broken pipe. Never raises.
+        """Read the rest of the response without parsing it. Never raises.
 
-        Returns the first bytes after the head, as they were sent.
+        A server would log a broken pipe if chaosd hung up at once. Returns the first bytes after
+        the head, as they were sent.
         """
         with suppress(OSError):
             for _ in range(self.max_pieces):
@@ -132,14 +144,8 @@ class HttpConnection(Wire):
         """The status line and the headers that have come, until ``read_to_end`` drops them."""
         return _END_OF_HEAD.split(self._buffer, maxsplit=1)[0]
 
-    def _read_status(self, deadline: Deadline) -> int:
-        while len(self._buffer) < _STATUS_BYTES:
-            self._receive_head(deadline)
-        if not (status := _STATUS.match(self._buffer)):
-            raise BadAnswer(NO_ANSWER)
-        return int(status[1])
-
     def _receive_head(self, deadline: Deadline) -> None:
+        """Read more of a head, within its limits. Raises BadAnswer and ClosedEarly."""
         self._head_reads += 1
         size = self.received - self._response_start
         if self._head_reads > self.max_pieces or size >= _MAX_HEAD_BYTES:
@@ -154,6 +160,7 @@ class HttpConnection(Wire):
         self._buffer += data
 
     def _next_event(self, parser: h11.Connection, deadline: Deadline) -> object:
+        """Feed the parser until it has a piece of the body, its end, or another event."""
         if deadline.left <= 0:  # one read can hold thousands of events
             raise TimeoutError
         try:
@@ -167,7 +174,7 @@ class HttpConnection(Wire):
         return event
 
 
-def _body_parser(head: bytes) -> h11.Connection:
+def _build_body_parser(head: bytes) -> h11.Connection:
     """Build a parser for the body that follows ``head``. Raises BadAnswer."""
     framing = b"".join((head[:_STATUS_BYTES], *_FRAMING_HEADER.findall(head), b"\n\n"))
     if len(framing) > _MAX_FRAMING_BYTES:

@@ -1,9 +1,12 @@
-"""Recognize the errors that a proxy sends by itself when it can't reach the application.
+"""Recognizes the errors that a proxy sends by itself when it can't reach the application.
 
-Through a proxy, an answer to the probe's path counts as follows:
+During a kill, chaosd often requests the path of the application's probe through a proxy, such as a
+mesh's sidecar or an ingress. An answer of the application shows that it still runs, and an error of
+the proxy that it doesn't. The code that judges each answer uses these tests to tell them apart:
 
-- A failure: none, 502, 504, or gRPC status 4 or 14. Also a 503 with the error page of Apache,
-  Envoy, HAProxy or Traefik, or without Envoy's mark if earlier answers had it.
+- A failure: no answer, 502, 504, or gRPC status 4 or 14. Also a 503 with the error page of Apache,
+  Envoy, HAProxy or Traefik, or without Envoy's *mark* if earlier answers had it. The mark is a
+  header that Envoy adds only to the responses that it passes on.
 - A success: 2xx, or gRPC status 0, 5 or 12, unless Envoy sent 12 because it has no route. A custom
   ``server`` header or error message hides that.
 
@@ -14,7 +17,7 @@ import re
 from collections.abc import Mapping
 from http import HTTPStatus
 
-_BODIES = re.compile(
+_PROXY_ERROR_PAGES = re.compile(
     rb"upstream connect error|no healthy upstream"  # Envoy
     rb"|No server is available to handle this request"  # HAProxy
     rb"|no available server"  # Traefik
@@ -29,12 +32,15 @@ GRPC_OF_APPLICATION = (0, 5, 12)
 
 
 def has_envoy_mark(head: bytes) -> bool:
-    """Whether a response has the header that Envoy adds only to those that it passes on."""
+    """Whether a response's headers show that Envoy passed it on, and didn't make it up."""
     return b"\n%b:" % _ENVOY_MARK in head.lower()
 
 
 def is_unrouted_call(headers: Mapping[bytes, bytes]) -> bool:
-    """Whether UNIMPLEMENTED is Envoy's own 404, and not a server's lack of a health service."""
+    """Whether a gRPC answer is Envoy's own "no route", given the headers that began it.
+
+    Envoy sends that as UNIMPLEMENTED (12), like a server that has no health service.
+    """
     return (
         headers.get(b"grpc-status") == b"12"
         and headers.get(b"server", b"").endswith(b"envoy")
@@ -46,8 +52,10 @@ def is_unrouted_call(headers: Mapping[bytes, bytes]) -> bool:
 def is_proxy_error(status: int, body_start: bytes, *, is_proxied: bool = False) -> bool:
     """Whether a response is a proxy's own 503. False proves nothing: a custom page hides that.
 
-    Apache is often the application itself, so its page counts only if the pod ``is_proxied``.
+    ``is_proxied`` says that the pod is known to have a proxy in front of its application.
     """
     if status != HTTPStatus.SERVICE_UNAVAILABLE:
         return False
-    return _BODIES.search(body_start) is not None or (is_proxied and _APACHE_BODY in body_start)
+    # Apache is often the application itself, so its page counts only in a pod with a proxy.
+    is_apache_proxy = is_proxied and _APACHE_BODY in body_start
+    return is_apache_proxy or _PROXY_ERROR_PAGES.search(body_start) is not None

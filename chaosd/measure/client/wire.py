@@ -1,4 +1,10 @@
-"""A connection whose peer can cost no more than a stated time and size."""
+"""The TCP or TLS connection below chaosd's test requests, with limits on time and size.
+
+During a kill, chaosd calls pods that it doesn't control, and that may hang or send without end. So
+each wait ends at a deadline, and each connection reads a limited number of bytes. The HTTP/1.1 and
+gRPC clients are subclasses of :class:`Wire`. Each failure is an OSError, which the caller turns
+into a sample. :class:`Silence` lets it tell a pod that hangs from a slow network.
+"""
 
 import socket
 import ssl
@@ -50,12 +56,13 @@ class Sockets:
     def _open(
         self, address: str, port: int, timeout: float, source_port: int | None = None
     ) -> socket.socket:
+        """Open a TCP connection, from ``source_port`` if one is given and ``address`` is an IP."""
         if not 0 < port <= 65535:
             raise OSError(f"port {port} is out of range")
         family = socket.AF_INET6 if ":" in address else socket.AF_INET
         try:
             socket.inet_pton(family, address)
-        except OSError:
+        except OSError:  # a host name, which needs the resolver
             return socket.create_connection((address, port), timeout)
         connection = socket.socket(family)
         try:
@@ -72,7 +79,9 @@ class Sockets:
     def start_tls(self, connection: socket.socket, host: str, protocol: str) -> socket.socket:
         """Make the TLS handshake, and ask for ``protocol`` in it (ALPN). Raises OSError."""
         context = unverified_context(protocol)
-        return context.wrap_socket(connection, server_hostname=_without_port(host))
+        # A Host header can have a port, and a server name in TLS can't. IPv6 has several colons.
+        name = host.partition(":")[0] if host.count(":") == 1 else host
+        return context.wrap_socket(connection, server_hostname=name)
 
 
 SYSTEM_SOCKETS = Sockets()
@@ -82,9 +91,9 @@ class Wire:
     """A TCP connection, with TLS if ``tls_host`` is given. All methods can raise OSError."""
 
     protocol = "http/1.1"
-    """What it asks for in the TLS handshake (ALPN)."""
+    """The protocol to ask for in the TLS handshake (ALPN)."""
     max_bytes = 16 * 2**20
-    """How much it reads in all."""
+    """Once more bytes than this have come, the next read raises BadAnswer."""
 
     def __init__(
         self, address: str, port: int, deadline: Deadline, tls_host: str | None, sockets: Sockets
@@ -119,6 +128,7 @@ class Wire:
 
 
 def _seconds_left(deadline: Deadline) -> float:
+    """Return the seconds until the deadline. Raises TimeoutError if it has passed."""
     if (left := deadline.left) <= 0:
         raise TimeoutError
     return left
@@ -126,14 +136,10 @@ def _seconds_left(deadline: Deadline) -> float:
 
 @cache
 def unverified_context(protocol: str = Wire.protocol) -> ssl.SSLContext:
-    """Like the kubelet's probes, it checks no certificate: it sends no secret and keeps no body."""
+    """Build the TLS settings for test requests, once for each protocol."""
     context = client_context()
+    # Like the kubelet's probes, chaosd checks no certificate: it sends no secret and keeps no body.
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     context.set_alpn_protocols([protocol])
     return context
-
-
-def _without_port(host: str) -> str:
-    """A ``Host`` header can have a port, and a server name in TLS can't."""
-    return host.partition(":")[0] if host.count(":") == 1 else host
