@@ -1,6 +1,10 @@
-"""What a kill would measure of a workload if nothing went wrong. It only reads.
+"""Predicts the best result that a kill of a workload could have, for ``chaosd explain``.
 
-Flawless samples go through the real checks, so that their rules have no second home.
+Some setups can never pass: a workload has no Service, say, or a NetworkPolicy keeps chaosd out. To
+say so without a kill, this module reads the workload's real pod and Service, invents the samples of
+a kill in which nothing goes wrong, and runs them through the real checks. So the rules of those
+checks are written only once. The result is a ``Shown``, the record of measurements that a real kill
+stores, and the caller judges it like one. Nothing is killed, and nothing is sent to a pod.
 """
 
 from collections.abc import Callable
@@ -36,47 +40,63 @@ from chaosd.measure.shutdown.holders import why_no_slow_requests
 _SAMPLES_PER_SECOND = 2
 _RECOVERY_SECONDS = 5.0
 _ANY_ADDRESS = "192.0.2.1"
+"""The invented caller's address, from a range that is reserved for documentation."""
 
 
 class BestCase(Struct, frozen=True):
-    """What a flawless kill has ``shown``, and the ``barrier`` in the way of its tries."""
+    """The prediction for one workload under one policy."""
 
     shown: Shown
+    """What a flawless kill would have measured."""
     barrier: Barrier | None = None
+    """What keeps chaosd's test connections out, or may, such as a NetworkPolicy."""
 
 
 def read_best_case(
     api: Api, policy: Policy, subject: Subject, door: DoorPlan | None = None
 ) -> BestCase | None:
-    """None if the policy's check has no row in ``BEST_CASES``. Raises CallFailed."""
-    best_case = BEST_CASES.get(facts_of_policy(policy).check)
-    if best_case is None:
+    """Predict what a flawless kill of the workload ``subject`` would measure. Raises CallFailed.
+
+    With ``door``, that includes the check of its *front door*: a load balancer or ingress in front
+    of it. Returns None if the policy's check has no row in ``BEST_CASES``.
+    """
+    facts = facts_of_policy(policy)
+    predict = BEST_CASES.get(facts.check)
+    if predict is None:
         return None
     pod = read_pod_as_written(api, subject.workload.namespace, subject.pod)
     destination = Destination(api, subject, pod, connects=False)
-    shown = best_case(policy, subject, pod, destination)
+    shown = predict(policy, subject, pod, destination)
     name = str(subject.workload)
     check = shown.checks.get(name, ServiceCheck())
+    # A check that only reads EndpointSlices sends nothing, so nothing can block it.
     barrier = None if check.method in (None, Method.ENDPOINTS) else destination.barrier
     if barrier and barrier.is_certain:
         blocked = replace(check.with_why(*barrier.why), served=Served.NOT_MEASURED)
         shown = replace(shown, checks={name: blocked})
     if door is not None and follows_shutdown(policy):
         shown = replace(shown, front_door=read_best_door(api, door, subject, pod, destination))
-    facts = facts_of_policy(policy)
     if not facts.isolates:
-        container = (policy.container or name_default_container(pod)) if facts.keeps_pod else None
+        # Note which container is hit. A crash or a freeze keeps the pod, and hits only one.
+        container = None
+        if facts.keeps_pod:
+            container = policy.container or name_default_container(pod)
         shown = with_hit(
             shown, pod, destination.serving, container, is_named=bool(policy.container)
         )
     return BestCase(shown, barrier)
 
 
-def _flawless(destination: Destination, seconds: float) -> Observed:
-    """The victim leaves its Service at once, and no try fails for ``seconds`` after the kill."""
+def _invent_flawless_samples(destination: Destination, seconds: float) -> Observed:
+    """Invent the samples of a kill whose victim leaves its Service at once.
+
+    The kill comes at the end of the baseline, and no try of the Service fails for ``seconds`` after
+    it.
+    """
     end = BASELINE + seconds
     times = [step / _SAMPLES_PER_SECOND for step in range(int(end * _SAMPLES_PER_SECOND) + 2)]
     status = HTTPStatus.OK if destination.route.request else None
+    # Behind a proxy, requests that fail once the application is hit prove that they reach it.
     of_victim = (Sample(0, status=status), Sample(end, "no answer"))
     return Observed(
         kills=[KillTimes(BASELINE, BASELINE)],
@@ -87,11 +107,15 @@ def _flawless(destination: Destination, seconds: float) -> Observed:
     )
 
 
-def _of_service(policy: Policy, subject: Subject, _: ServingPod, destination: Destination) -> Shown:
+def _predict_service_check(
+    policy: Policy, subject: Subject, _: ServingPod, destination: Destination
+) -> Shown:
+    """Predict the check of the Service while pods are taken away or crashed."""
     serving = destination.serving
-    observed = _flawless(destination, _RECOVERY_SECONDS)
+    observed = _invent_flawless_samples(destination, _RECOVERY_SECONDS)
     check = check_service(serving, destination.route, observed, subject.replicas)
     shown = Shown(checks={str(subject.workload): with_ports(check, serving)})
+    # Requests in flight are tested only if the owner has named a slow path, and one pod is evicted.
     if subject.slow_path is None or not follows_shutdown(policy):
         return shown
     if why := serving.blind or why_no_slow_requests(serving, subject.slow_path):
@@ -99,23 +123,25 @@ def _of_service(policy: Policy, subject: Subject, _: ServingPod, destination: De
     return replace(shown, passed={CUTS_REQUESTS: ""})
 
 
-def _of_freeze(
+def _predict_freeze(
     policy: Policy, subject: Subject, pod: ServingPod, destination: Destination
 ) -> Shown:
+    """Predict the checks of a freeze: of the Service, and of the frozen pod's real callers."""
     serving = destination.serving
+    # The Service or port that the owner chose can't be checked. The Service check says why.
     if serving.bad_choice:
-        return _of_service(policy, subject, pod, destination)
+        return _predict_service_check(policy, subject, pod, destination)
     seconds = policy.hold.total_seconds()
     end = BASELINE + seconds
     hold = Hold(BASELINE, end, end, policy.tolerance.total_seconds())
     frozen = Frozen(Container(serving.container), serving, destination.route, subject.replicas)
-    check, shown = evaluate_freeze(frozen, hold, _flawless(destination, seconds))
-    shown = replace(shown, callers=_best_callers(pod, describe_ports(pod, serving), hold))
+    check, shown = evaluate_freeze(frozen, hold, _invent_flawless_samples(destination, seconds))
+    shown = replace(shown, callers=_predict_callers(pod, describe_ports(pod, serving), hold))
     return replace(shown, checks={str(subject.workload): with_ports(check, serving)})
 
 
-def _best_callers(pod: ServingPod, ports: Ports, hold: Hold) -> RealCallers:
-    """One caller sends to each port, and lets go at once."""
+def _predict_callers(pod: ServingPod, ports: Ports, hold: Hold) -> RealCallers:
+    """Judge invented callers of a frozen pod: one sends to each port, and lets go at once."""
     peers = tuple(Peer(_ANY_ADDRESS, port, first_sent=0, closed=0) for port in ports.judged)
     summary = Summary(until=hold.thawed - hold.began, peers=peers)
     if pod.spec.host_network:
@@ -124,7 +150,10 @@ def _best_callers(pod: ServingPod, ports: Ports, hold: Hold) -> RealCallers:
     return judge_callers(summary, Terms(hold.limit - hold.began, ports), {_ANY_ADDRESS: caller})
 
 
-def _of_cut(policy: Policy, subject: Subject, pod: ServingPod, destination: Destination) -> Shown:
+def _predict_cut(
+    policy: Policy, subject: Subject, pod: ServingPod, destination: Destination
+) -> Shown:
+    """Predict a cut from a dependency: packets are dropped, and requests fail without hanging."""
     check = ServiceCheck(Served.YES, lacks_http=lacks_http(pod, destination.serving))
     if subject.path is not None:
         route = choose_request(subject.path, pod, destination.serving)
@@ -140,7 +169,7 @@ def _of_cut(policy: Policy, subject: Subject, pod: ServingPod, destination: Dest
 
 
 BEST_CASES: dict[CheckName, Callable[[Policy, Subject, ServingPod, Destination], Shown]] = {
-    CheckName.SERVICE: _of_service,
-    CheckName.FREEZE: _of_freeze,
-    CheckName.CUT: _of_cut,
+    CheckName.SERVICE: _predict_service_check,
+    CheckName.FREEZE: _predict_freeze,
+    CheckName.CUT: _predict_cut,
 }

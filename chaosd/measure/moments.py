@@ -1,4 +1,13 @@
-"""Reduce the samples of one kill to the few moments that its timeline shows. No I/O here."""
+"""Reduces the samples of one kill to the few moments that its timeline shows. Pure.
+
+A kill has hundreds of *tries* (test connections or requests) and many reads of the Service's
+endpoints, which aren't stored. When it is over, the samplers call this module to pick the times
+worth keeping, such as when tries failed, or when the victim left its Service. These ``Moments`` are
+stored with the kill, and are shown as its timeline.
+
+``began`` is always when the kill began, on the clock of the samples. Moments are seconds since
+then, rounded to a tenth.
+"""
 
 from collections.abc import Sequence
 
@@ -16,6 +25,7 @@ from chaosd.measure.service.check import (
 from chaosd.measure.shutdown.check import Sample, Timeline
 
 MAX_BURSTS = 5
+"""How many groups of failures are stored for one check."""
 _MIN_GAP = 1.0
 """Seconds without a failure that separate two bursts."""
 
@@ -23,16 +33,20 @@ _MIN_GAP = 1.0
 def service_moments(
     observed: Observed, check: ServiceCheck, began: float, hold: Hold | None = None
 ) -> Moments:
-    """What the samples of a Service show. ``began`` is when the kill began, on their clock."""
+    """Pick the moments from the samples of a Service, which ``check`` has summed up.
+
+    ``hold`` says when a container was frozen, if the kill was a freeze.
+    """
     hold = start_at_first_failure(hold, observed) if hold else None
-    failures = [_since(began, at) for at in _counted_failures(observed, check, hold)]
+    failures = [_since(began, at) for at in _list_counted_failures(observed, check, hold)]
     moments = Moments(
         hit=_since(began, hold.began if hold else observed.kills[0].known),
         tried=_since(began, observed.tries[-1].at) if check.tries else None,
         failures=group_failures(failures),
     )
+    # For a failed check, add when it had seen enough to fail.
     if check.served is Served.NO:
-        at = _over_freeze_limit(observed, hold) if hold else find_over_limit(observed)
+        at = _find_over_freeze_limit(observed, hold) if hold else find_over_limit(observed)
         moments = replace(moments, over_limit=None if at is None else _since(began, at))
     if outage := longest_outage(observed):
         start, seconds = outage
@@ -40,19 +54,19 @@ def service_moments(
     return moments
 
 
-def _over_freeze_limit(observed: Observed, hold: Hold) -> float | None:
+def _find_over_freeze_limit(observed: Observed, hold: Hold) -> float | None:
     """Return when enough tries had failed after a freeze's limit, or enough reads had no pod."""
-    empty = [snapshot.at for snapshot in observed.snapshots if not snapshot.serving]
-    views = (
-        [at for at in times if at > hold.limit] for times in (controlled_failures(observed), empty)
-    )
-    return min(
-        (late[MIN_FAILURES - 1] for late in views if len(late) >= MIN_FAILURES), default=None
-    )
+    reads_without_pod = [snapshot.at for snapshot in observed.snapshots if not snapshot.serving]
+    reached_at = []
+    for times in (controlled_failures(observed), reads_without_pod):
+        late = [at for at in times if at > hold.limit]
+        if len(late) >= MIN_FAILURES:
+            reached_at.append(late[MIN_FAILURES - 1])
+    return min(reached_at, default=None)
 
 
 def with_listing(moments: Moments, observed: Observed, began: float) -> Moments:
-    """Add when the victim left its Service, and when it was in it again."""
+    """Add when the victim stopped being a ready endpoint of its Service, and when it came back."""
     was_listed = False
     for snapshot in observed.snapshots:
         if snapshot.at < observed.sent:
@@ -65,12 +79,13 @@ def with_listing(moments: Moments, observed: Observed, began: float) -> Moments:
 
 
 def with_pods(moments: Moments, timeline: Timeline, began: float, *, is_blind: bool) -> Moments:
-    """Add what was seen of the victim and its successor.
+    """Add when the victim stopped accepting connections, and when the pod that replaces it started.
 
-    ``is_blind``: connections to them prove nothing.
+    ``is_blind`` says that connections to the pods prove nothing, as when a mesh's proxy accepts
+    them all. Then only the time at which the new pod was Ready is added.
     """
-    if timeline.successor_ready is not None:
-        moments = replace(moments, successor=_since(began, timeline.successor_ready))
+    if timeline.successor_ready_at is not None:
+        moments = replace(moments, successor=_since(began, timeline.successor_ready_at))
     if is_blind:
         return moments
     accepted = [tried.at for tried in timeline.victim if not tried.error]
@@ -93,11 +108,14 @@ def with_proxy_errors(moments: Moments, errors: Sequence[Sample], began: float) 
 
 
 def _since(began: float, at: float) -> float:
+    """Convert a sample's time to seconds since the kill began, rounded to a tenth."""
     return round(at - began, 1) or 0.0  # never -0.0
 
 
-def _counted_failures(observed: Observed, check: ServiceCheck, hold: Hold | None) -> list[float]:
-    """The times of the failures that the check's figure counts."""
+def _list_counted_failures(
+    observed: Observed, check: ServiceCheck, hold: Hold | None
+) -> list[float]:
+    """List the times of the failed tries that ``check`` counts, so that the timeline agrees."""
     if not check.failed:
         return []
     if hold:
@@ -105,11 +123,13 @@ def _counted_failures(observed: Observed, check: ServiceCheck, hold: Hold | None
         return [at for at in failures if hold.began <= at <= hold.ended]
     failed = [tried.at for tried in observed.during if tried.error]
     counts_all = check.served is Served.NO or check.failed == len(failed)
+    # Otherwise, only the failures count during which chaosd could reach the API server and
+    # untouched pods.
     return failed if counts_all else controlled_failures(observed)
 
 
 def group_failures(times: Sequence[float]) -> tuple[Burst, ...]:
-    """Split failures at their longest pauses."""
+    """Group the ordered times of failures into at most ``MAX_BURSTS``, at their longest pauses."""
     if not times:
         return ()
     pauses = {index: times[index] - times[index - 1] for index in range(1, len(times))}

@@ -1,4 +1,15 @@
-"""Measures each kill on a thread of its own, with the sampler of its action's check."""
+"""Measures each kill on a thread of its own, with the sampler that fits its action.
+
+Just before a kill, the attempt calls :meth:`KillMeter.begin` with a plan of what to measure. That
+starts the thread, and blocks for the *baseline*: some seconds of samples before the kill, which
+show how the workload answers when nothing is wrong. The attempt then writes the kill's record (its
+*intent*) to the ledger, and kills.
+
+The thread learns of the kill only from that intent. It samples until the kill is over, reduces the
+samples to a ``Shown``, and has that stored in the intent. If no kill comes, it ends and stores
+nothing. A *placebo* is an intent that is measured like a kill, though nothing is killed. A *front
+door* is a load balancer or ingress through which chaosd sends requests too.
+"""
 
 from collections.abc import Callable, Iterable
 from contextlib import closing
@@ -36,6 +47,7 @@ from chaosd.measure.shutdown.samples import POD_TIMEOUT
 from chaosd.measure.traffic.watch import HitService, Process, RealTraffic
 
 _MAX_MEASUREMENTS = 20
+"""How many kills are measured at a time."""
 _MAX_LINGERING_PER_NAMESPACE = 5
 """Measurements that follow a slow pod after the verdict. ``limits.concurrent`` doesn't count
 those, so one tenant could otherwise fill all places."""
@@ -53,7 +65,7 @@ class Sampler(Protocol):
     """Takes and evaluates the samples of one kill. Its methods are listed in the order of use."""
 
     def begin(self, start: Start, due: float) -> None:
-        """Read what it needs, and begin its traffic. The kill is ``due`` on the boot clock.
+        """Read what the check needs, and begin its traffic. The kill is ``due`` on the boot clock.
 
         Raises Unanswered if it can't begin because a read got no answer.
         """
@@ -71,7 +83,7 @@ class Sampler(Protocol):
 
     @property
     def baseline_error(self) -> str | None:
-        """The error of a try that has failed before the kill, so that it can't show anything."""
+        """The error of a try that failed before the kill, which then couldn't show anything."""
 
     def follow(self, intent: Intent) -> bool:
         """Record what the intent has done so far, and return whether the sampling is done."""
@@ -87,10 +99,10 @@ class Sampler(Protocol):
         """Evaluate all samples. An empty result is not stored."""
 
     def moments(self, intent: Intent, shown: Shown) -> dict[str, Moments]:
-        """When the samples behind ``shown`` saw what, by workload."""
+        """Pick the times for the kill's timeline from the samples behind ``shown``, by workload."""
 
     def hit_services(self, intent: Intent) -> Iterable[HitService]:
-        """The Services whose real traffic shows something about this kill."""
+        """List the Services whose real traffic, as Prometheus counts it, may show this kill."""
 
 
 type Samplers = dict[CheckName, Callable[[Api, MeasurementPlan], Sampler]]
@@ -103,19 +115,24 @@ SAMPLERS: Samplers = {
 
 
 class _Baseline(Event):
-    """Is set when the attempt may go on. With an ``error``, it must not kill."""
+    """What an attempt and its sampler's thread share. It is set when the attempt may go on."""
 
     error: str | None = None
+    """The error of a try before the kill. With one, the attempt must not kill."""
     is_complete = False
+    """Whether the sampler finished the baseline before the attempt stopped waiting."""
     is_sampling = False
+    """Whether the first round of samples was taken."""
     is_abandoned = False
+    """Tells the thread to end, because its kill won't come."""
     has_died = False
+    """Whether the thread ended with an exception."""
 
     def __init__(self, seconds: float, due: float) -> None:
         super().__init__()
         self.seconds = seconds
         self.due = due
-        """When it should be over, on the boot clock."""
+        """When the baseline should be over, on the boot clock."""
         self.started = Event()
         """Set after the first round of samples, or when there will be none."""
 
@@ -144,33 +161,37 @@ class KillMeter:
         self._api = api
         self._start = start
         self._traffic = RealTraffic(process, api, start)
+        # The samplers that also check a front door, by the UID of their victim.
         self._doors: WeakValueDictionary[str, FrontDoorSampler] = WeakValueDictionary()
 
     def begin(self, plan: MeasurementPlan, seconds: float) -> str | None:
         """Start measuring, and block for ``seconds`` while the baseline is taken.
 
-        Returns earlier if no traffic can be sent, and later if the first reads, a sample or
-        the trial of a slow path take their time. If the plan needs a good baseline and a try
-        fails, it stops at once, and returns the error. Raises NotWatching.
+        Returns earlier if no traffic can be sent, and later if the first reads, a sample or the
+        trial of a slow path take their time. Returns None if the kill may go ahead, and else the
+        reason: if the plan needs a good baseline, the first failed try ends it at once. Raises
+        NotWatching if the kill couldn't be measured.
         """
         clock = self._api.clock
-        ready = _Baseline(seconds, clock.boot() + seconds)
-        self._start_sampler(plan, ready)
+        baseline = _Baseline(seconds, clock.boot() + seconds)
+        self._start_sampler(plan, baseline)
         first_try = TIMEOUT if plan.needs_good_baseline else 0.0
-        baseline = clock.real(max(seconds + extra_baseline_seconds(plan), longest_baseline(plan)))
-        ready.wait(baseline + POD_TIMEOUT + first_try + longest_wait(plan, clock))
-        ready.set()
-        if ready.has_died:
+        longest = clock.real(max(seconds + extra_baseline_seconds(plan), longest_baseline(plan)))
+        # The thread usually ends the wait. The timeout keeps a stuck one from holding up the kill.
+        baseline.wait(longest + POD_TIMEOUT + first_try + longest_wait(plan, clock))
+        baseline.set()
+        if baseline.has_died:
             raise NotWatching(_DIED)
-        if plan.front_door and plan.front_door.url and not ready.is_complete:
-            return ready.error or NO_BASELINE  # the URL may be down already
-        return ready.error
+        if plan.front_door and plan.front_door.url and not baseline.is_complete:
+            return baseline.error or NO_BASELINE  # the URL may be down already
+        return baseline.error
 
-    def _start_sampler(self, plan: MeasurementPlan, ready: _Baseline) -> None:
+    def _start_sampler(self, plan: MeasurementPlan, baseline: _Baseline) -> None:
         """Start a sampler's thread, and wait for its first samples. Raises NotWatching."""
         running = self._running.copy()
         for earlier, intent_id in running.items():
-            if intent_id == plan.intent_id:  # its victim was spared
+            # The same attempt has spared an earlier victim, whose sampler is no longer needed.
+            if intent_id == plan.intent_id:
                 earlier.is_abandoned = True
         namespace = plan.victim.namespace
         if (lingering := self._count_lingering(namespace)) >= _MAX_LINGERING_PER_NAMESPACE:
@@ -180,32 +201,34 @@ class KillMeter:
             )
         if len(running) >= _MAX_MEASUREMENTS:
             raise MeterBusy(f"chaosd is measuring {_MAX_MEASUREMENTS} other kills, its maximum")
-        self._running[ready] = plan.intent_id
+        self._running[baseline] = plan.intent_id
         try:
-            self._start(partial(self._watch, plan, ready))
+            self._start(partial(self._measure, plan, baseline))
         except RuntimeError as error:
-            self._running.pop(ready, None)
+            self._running.pop(baseline, None)
             raise MeterBusy("chaosd could start no thread for its check") from error
-        if not (ready.started.wait(self._start_timeout) and ready.is_sampling):
-            ready.is_abandoned = True
+        if not (baseline.started.wait(self._start_timeout) and baseline.is_sampling):
+            baseline.is_abandoned = True
             raise NotWatching(_NOT_STARTED)
 
     def _count_lingering(self, namespace: str) -> int:
-        """Count the measurements of a namespace's kills that are over."""
-        intents = filter(None, map(self._find_intent, self._running.copy().values()))
-        ended = (intent for intent in intents if intent.closed_at and intent.victim.namespace)
-        return sum(intent.victim.namespace == namespace for intent in ended)
+        """Count the measurements that still run for a namespace's kills that are over."""
+        intents = [self._find_intent(intent_id) for intent_id in self._running.copy().values()]
+        victims = [intent.victim for intent in intents if intent and intent.closed_at]
+        # A node has no namespace, and counts for none.
+        return sum(victim.namespace == namespace for victim in victims) if namespace else 0
 
     def is_sampling(self, intent: Intent) -> bool:
         """Whether this process may still store the result of the intent's check."""
         return intent.id in self._running.copy().values()
 
     def is_watching(self, intent: Intent) -> bool:
-        """Whether its front door is being checked, so that the kill must keep its locks."""
+        """Whether a kill's front door is still being checked, so that it must keep its locks."""
         sampler = self._doors.get(intent.victim.uid)
         return sampler is not None and sampler.is_watching
 
     def _new_sampler(self, plan: MeasurementPlan) -> Sampler:
+        """Build the plan's sampler, and tell it if a mesh makes chaosd's connections useless."""
         why = read_why_blind(self._api, self._own_pod, self._process.loaded.configuration)
         subjects = (replace(each, why_blind=why, origin=self._own_pod) for each in plan.subjects)
         plan = replace(plan, subjects=tuple(subjects))
@@ -214,14 +237,14 @@ class KillMeter:
         sampler = self._doors[plan.victim.uid] = FrontDoorSampler(self._api, plan, plan.front_door)
         return sampler
 
-    def _watch(self, plan: MeasurementPlan, ready: _Baseline) -> None:
-        """Take the baseline, set ``ready``, and follow the kill."""
+    def _measure(self, plan: MeasurementPlan, baseline: _Baseline) -> None:
+        """Take the baseline, let the attempt go on, follow the kill, and store the results."""
         try:
             watch = ChangeWatch(plan, self._api.clock)
             sampler = self._new_sampler(watch.plan)
             with closing(sampler):
-                sampler.begin(self._start, ready.due)
-                intent = self._follow(sampler, watch, ready)
+                sampler.begin(self._start, baseline.due)
+                intent = self._sample(sampler, watch, baseline)
             if intent is not None and (shown := sampler.evaluate(intent)) != Shown():
                 shown = with_rollout_cost(shown, intent.workload, plan.subjects)
                 shown = replace(shown, moments=sampler.moments(intent, shown))
@@ -231,47 +254,50 @@ class KillMeter:
                 self._traffic.store_and_count(intent, shown, list(sampler.hit_services(intent)))
                 self._follow_changes(watch)
             elif intent is not None and plan.victim.kind == NODE and not intent.placebo:
+                # The drain took no pod from a sampled workload. Record that as the reason.
                 self._process.showed(intent.id, Shown(sampling=Sampling.NO_SUBJECT))
         except Exception as error:
-            ready.has_died = True
+            baseline.has_died = True
             # The attempt reports a first read that got no answer.
-            if ready.is_sampling or not isinstance(error, Unanswered):
+            if baseline.is_sampling or not isinstance(error, Unanswered):
                 raise
         finally:
-            del self._running[ready]
-            ready.started.set()
-            ready.set()
+            del self._running[baseline]
+            baseline.started.set()
+            baseline.set()
 
-    def _follow(self, sampler: Sampler, watch: ChangeWatch, ready: _Baseline) -> Intent | None:
+    def _sample(self, sampler: Sampler, watch: ChangeWatch, baseline: _Baseline) -> Intent | None:
         """Take samples until the kill is over or past its deadline.
 
         Returns the intent if there is something to record.
         """
         clock, plan = self._api.clock, watch.plan
         intent = None
-        until = max(ready.due, clock.boot() + min(ready.seconds, _BASELINE_AFTER_LATE_START))
-        while not ready.is_abandoned:
-            sampler.take_samples(baseline=not ready.is_set())
-            ready.is_sampling = True
-            ready.started.set()
+        # If the first reads have used up the baseline's time, a short one is still taken.
+        until = max(baseline.due, clock.boot() + min(baseline.seconds, _BASELINE_AFTER_LATE_START))
+        while not baseline.is_abandoned:
+            sampler.take_samples(baseline=not baseline.is_set())
+            baseline.is_sampling = True
+            baseline.started.set()
             is_ready = sampler.is_ready  # first, or a try could fail between the two questions
-            if plan.needs_good_baseline and not ready.is_set() and sampler.baseline_error:
-                ready.error = sampler.baseline_error
+            if plan.needs_good_baseline and not baseline.is_set() and sampler.baseline_error:
+                baseline.error = sampler.baseline_error
                 return None
-            if not (ready.is_set() or is_ready):
-                until = max(until, clock.boot())
+            if not (baseline.is_set() or is_ready):
+                until = max(until, clock.boot())  # the sampler needs a longer baseline
             elif clock.boot() >= until or not sampler.needs_baseline:
-                ready.is_complete |= not ready.is_set()
-                ready.set()
+                baseline.is_complete |= not baseline.is_set()
+                baseline.set()
             was_placebo = intent is not None and intent.placebo
             intent = self._find_intent(plan.intent_id)
             if intent is None:
+                # The placebo has ended, or the attempt has given up without writing an intent.
                 if was_placebo or clock.boot() > until + _MAX_WAIT_FOR_INTENT:
                     return None
             elif intent.victim.uid != plan.victim.uid:
                 return None  # it was spared, and another one was drawn
             elif intent.result not in (None, Result.KILLED):
-                return None
+                return None  # the kill was refused or failed, or its outcome is unclear
             elif sampler.follow(intent) or clock.now() > intent.recover_by:
                 return intent
             else:
@@ -281,7 +307,11 @@ class KillMeter:
         return None
 
     def _follow_changes(self, watch: ChangeWatch) -> None:
-        """Go on noting changes while a witness or a failover can still fail the kill."""
+        """Go on noting what others do to the workload, while the kill can still fail.
+
+        It can while an outage is being timed: a failover, or one that a witness (the owner's own
+        client) sees.
+        """
         clock = self._api.clock
         while (intent := self._find_intent(watch.plan.intent_id)) and not intent.placebo:
             is_over = clock.now() > intent.recover_by or not awaits_outage(intent)
@@ -298,11 +328,13 @@ class KillMeter:
             Event().wait(clock.real(_CHANGE_POLL_SECONDS))
 
     def _find_changes(self, watch: ChangeWatch, intent: Intent) -> dict[str, tuple[Change, ...]]:
+        """Return the rollouts, scale-downs and deletions that aren't chaosd's, by workload."""
         last = self._process.store.last
         watch.note_steps(last.ledger.all_intents() if last else [intent])
         return watch.changes(intent)
 
     def _find_intent(self, intent_id: str) -> Intent | None:
+        """Find a kill or an open placebo in the ledger as it was last read. It sends nothing."""
         last = self._process.store.last
         if last is None:
             return None

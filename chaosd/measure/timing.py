@@ -1,4 +1,9 @@
-"""When samples are taken. Their times are on the boot clock."""
+"""The clock and the pace of a kill's samples, for all samplers.
+
+Samples are timed on the *boot clock*, in seconds that never jump. The ledger, in which kills are
+recorded, has the API server's time of day instead. Samples are taken ten times a second around the
+kill, and less often the longer ago it was.
+"""
 
 from datetime import datetime
 
@@ -17,5 +22,6 @@ def to_boot(clock: ServerClock, at: datetime) -> float:
 
 
 def pause_after(clock: ServerClock, kill: KillTimes | None) -> float:
-    """Seconds between two samples, now."""
-    return max(EVERY, (clock.boot() - kill.known) * _BACKOFF_SHARE if kill else 0.0)
+    """Return the seconds to wait before the next sample. ``kill`` is None before the kill."""
+    seconds_since_kill = clock.boot() - kill.known if kill else 0.0
+    return max(EVERY, seconds_since_kill * _BACKOFF_SHARE)

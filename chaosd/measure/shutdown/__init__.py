@@ -1,6 +1,22 @@
-"""The shutdown probe: how an evicted pod stops, and how its successor starts.
+"""The shutdown probe: how an evicted pod stops, and how the pod that replaces it starts.
 
-Read ``check`` first. ``ending`` adds how the pod exited, and ``in_flight`` what became of the
-connections that ``holders`` kept open. ``advice`` fits the suggested fixes to the pod.
-Behind a proxy, ``proxied`` corrects the verdict with the requests of a ``pooled`` caller.
+Every deploy stops pods in the same way as an eviction, so what fails here can fail at each deploy.
+While the Service check tries the Service's address, this probe calls the *victim* (the evicted pod)
+and its *successor* directly. It finds or rules out weaknesses, and suggests a fix for each. The
+Service check's sampler runs it, and stores the results with the kill.
+
+Each question has code that takes samples, and pure code that judges them:
+
+- Did the victim stop accepting too soon, or was its successor Ready too early?
+  :mod:`chaosd.measure.shutdown.samples` and :mod:`chaosd.measure.shutdown.check`. Start there.
+- Did the victim have to be killed? :mod:`chaosd.measure.shutdown.end_samples` and
+  :mod:`chaosd.measure.shutdown.ending`.
+- Did it finish its requests in flight? :mod:`chaosd.measure.shutdown.holders` and
+  :mod:`chaosd.measure.shutdown.in_flight`.
+- Did the application stop before the proxy in front of it?
+  :mod:`chaosd.measure.shutdown.proxy_samples` and :mod:`chaosd.measure.shutdown.proxied`.
+- Did a proxy keep its clients after a crash? :mod:`chaosd.measure.shutdown.crash_samples` and
+  :mod:`chaosd.measure.shutdown.kept`.
+
+:mod:`chaosd.measure.shutdown.advice` then fits the suggested fixes to the pod.
 """

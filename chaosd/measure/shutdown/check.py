@@ -1,7 +1,16 @@
-"""The shutdown probe's verdict: how well does a workload stop a pod and start its successor?
+"""Judges how an evicted pod stopped and its replacement started, from their samples. Pure.
 
-``samples`` takes the samples: connections to the victim and its successor, and
-snapshots of their Service's EndpointSlices. Nothing here waits or does I/O.
+During an eviction, chaosd keeps connecting to the *victim* (the evicted pod) and to its *successor*
+(the new pod), and reads their Service's EndpointSlices. Those samples make a :class:`Timeline`.
+When the kill is over, :func:`evaluate_shutdown` looks in it for three weaknesses:
+
+- ``dropsConnections``: the victim stopped accepting while clients could still be sent to it
+- ``readyTooEarly``: the successor was Ready before it served
+- ``noReadyEndpoint``: for a while, the Service had no ready pod
+
+Each is found, ruled out or left undecided, since a gap in the samples must neither blame nor clear
+a workload. The result is a ``Shown``, which is stored with the kill. The other checks use
+:class:`Sample` and :class:`EndpointSnapshot` too.
 """
 
 import math
@@ -30,18 +39,17 @@ _MISSED_START = "chaosd's checks had a gap while the new pod started"
 
 
 class Sample(Struct, frozen=True):
-    """One try: a connection or a request.
-
-    ``error`` is "" if it succeeded. ``status`` is the HTTP status, if there was a response.
-    ``refused`` is true if the peer refused the connection. ``is_from_proxy`` is true if the
-    response is a proxy's known error.
-    """
+    """The outcome of one *try*: a test connection, or a test request."""
 
     at: float
     error: str = ""
+    """Why the try counts as failed; "" if it doesn't, which needn't mean a 2xx."""
     status: int | None = None
+    """The HTTP status, if there was a response."""
     refused: bool = False
+    """Whether the peer refused the connection."""
     is_from_proxy: bool = False
+    """Whether the response is a known error of a proxy, and not the application's."""
     has_mark: bool = False
     """Whether Envoy has marked the response as one that it passed on."""
     wants_slash: bool = False
@@ -54,14 +62,14 @@ class Sample(Struct, frozen=True):
     has_hung: bool = False
     """Whether it timed out although it had connected at once. That is not the network's doing."""
     is_overloaded: bool = False
-    """Whether it is a control that hung at a remaining pod because of the kill."""
+    """Whether it went to a pod that wasn't killed, and hung there because of the kill."""
     is_request: bool = False
     """Whether a :class:`Dialer` meant to send a request, even if it got no connection."""
     is_reused: bool = False
     """Whether it was sent on a connection that had already carried a request."""
 
     def describe(self) -> str:
-        """Say what a try got that was not served."""
+        """Say which error or status the try got instead of a 2xx."""
         if self.grpc_status is not None:
             return f"gRPC status {self.grpc_status}"
         return self.error or f"status {self.status}"
@@ -113,10 +121,12 @@ class EndpointSnapshot(Struct, frozen=True):
 
 
 class Timeline(Struct, frozen=True):
-    """All samples of one kill, in order. Times are seconds since the victim was told to stop.
+    """All samples of one eviction, in order, and what can be read from them.
 
-    A span is measured from sample to sample, so the real one may be longer, but never shorter.
-    ``sent`` is when chaosd sent the kill. It took effect between then and 0, when it was confirmed.
+    ``victim`` and ``successor`` are the tries of these two pods. For judging, :meth:`since` makes
+    all times seconds since the eviction was confirmed. ``sent`` is when chaosd sent it, so it took
+    effect between then and 0. A span is measured from sample to sample, so the real one may be
+    longer, but never shorter.
     """
 
     victim: Sequence[Sample] = ()
@@ -148,18 +158,14 @@ class Timeline(Struct, frozen=True):
         pairs = pairwise(self.victim)
         return next((first.at for first, second in pairs if first.error and second.error), None)
 
-    def has_refused_by(self, at: float) -> bool:
-        """Whether the victim itself had stopped accepting connections by then."""
-        stopped = self.refused_at
-        return stopped is not None and stopped < at and self.victim[-1].refused
-
     @property
-    def successor_ready(self) -> float | None:
+    def successor_ready_at(self) -> float | None:
+        """When the successor was first seen as a ready endpoint; None if it never was."""
         return next((snapshot.at for snapshot in self.snapshots if snapshot.successor), None)
 
     @property
-    def accepted(self) -> bool:
-        """Whether the successor accepts connections."""
+    def has_successor_served(self) -> bool:
+        """Whether any try of the successor has succeeded."""
         return any(not tried.error for tried in self.successor)
 
     def seconds_ready_too_early(self, *, turned_away: bool = False) -> float:
@@ -167,17 +173,11 @@ class Timeline(Struct, frozen=True):
 
         With ``turned_away``, count only the tries that the pod itself rejected.
         """
-        ready = self.successor_ready
-        tries = (tried for tried in self.successor if tried.turned_away or not turned_away)
-        failed = [tried.at for tried in tries if tried.error]
-        return 0.0 if ready is None or not failed else failed[-1] - ready
-
-    @property
-    def cold_until(self) -> float | None:
-        """When the successor first answered, if a request to it had hung before; else None."""
-        if not any(tried.has_hung for tried in self.successor):
-            return None
-        return next((tried.at for tried in self.successor if not tried.error), math.inf)
+        ready = self.successor_ready_at
+        failures = [tried for tried in self.successor if tried.error]
+        if turned_away:
+            failures = [tried for tried in failures if tried.turned_away]
+        return 0.0 if ready is None or not failures else failures[-1].at - ready
 
     @property
     def has_no_gaps(self) -> bool:
@@ -190,7 +190,7 @@ class Timeline(Struct, frozen=True):
         )
 
     @property
-    def last_accepted(self) -> float:
+    def last_accepted_at(self) -> float:
         """When the victim last accepted a connection."""
         return max((tried.at for tried in self.victim if not tried.error), default=-math.inf)
 
@@ -206,27 +206,25 @@ class Timeline(Struct, frozen=True):
         return max(self.listed_until, 0.0) + SPREAD
 
     @property
-    def has_stayed_long_enough(self) -> bool:
-        """Whether the victim was seen to accept connections until no caller was sent to it."""
-        return self.last_accepted >= self.routed_until
-
-    @property
     def has_missed_stop(self) -> bool:
         """Whether the victim may have stopped much too soon, unseen or at an unknown time."""
-        is_close = self.last_accepted > self.routed_until - _CLOSE_TO_LIMIT
+        is_close = self.last_accepted_at > self.routed_until - _CLOSE_TO_LIMIT
         return not (self.has_stopped_too_soon or is_close)
 
     @property
     def has_missed_start(self) -> bool:
         """Whether the successor may have been Ready for a while in which it wasn't tried."""
-        if (ready := self.successor_ready) is None:
+        if (ready := self.successor_ready_at) is None:
             return False
-        if not self.accepted:
+        if not self.has_successor_served:
             return not any(tried.at >= ready for tried in self.successor)
         served = next(tried.at for tried in self.successor if not tried.error)
-        unready = (each.at - each.took for each in self.snapshots if each.at < ready)
+        # The gap lasts from the last sign that it was unready or failing until its first success.
+        unready = (read.at - read.took for read in self.snapshots if read.at < ready)
         failed = (tried.at for tried in self.successor if tried.at < served)
-        return served - max([self.sent, *unready, *failed]) > _MAX_START_GAP + max(ready, 0) / 10
+        gap_seconds = served - max([self.sent, *unready, *failed])
+        # Later samples are rarer on purpose.
+        return gap_seconds > _MAX_START_GAP + max(ready, 0) / 10
 
     @property
     def has_begun_late(self) -> bool:
@@ -235,20 +233,13 @@ class Timeline(Struct, frozen=True):
 
     @property
     def listed_until(self) -> float:
-        """Until when the victim's Service sent it requests."""
-        return max(
-            [
-                self.sent,
-                *(
-                    snapshot.at - snapshot.took
-                    for snapshot in self.snapshots
-                    if snapshot.is_victim_ready
-                ),
-            ]
-        )
+        """Until when the victim was surely a ready endpoint of its Service."""
+        # A read may show the state from when it was sent.
+        listed = [read.at - read.took for read in self.snapshots if read.is_victim_ready]
+        return max([self.sent, *listed])
 
     @property
-    def longest_outage(self) -> float:
+    def longest_outage_seconds(self) -> float:
         """The longest time, in seconds, in which no pod took requests."""
         longest = 0.0
         outage_start = None
@@ -263,7 +254,7 @@ class Timeline(Struct, frozen=True):
 
 
 _AFTER = "after it was told to stop"
-type _PassedCheck = tuple[str, str]
+type _RuledOut = tuple[str, str]
 """The code of a weakness that isn't there, and what was seen instead."""
 
 
@@ -274,7 +265,8 @@ class Undecided(Struct, frozen=True):
     why: str
 
 
-type Result = Weakness | _PassedCheck | Undecided
+type Result = Weakness | _RuledOut | Undecided
+"""What a check says about one weakness: it was found, ruled out, or neither."""
 
 
 def evaluate_shutdown(
@@ -284,14 +276,15 @@ def evaluate_shutdown(
     grace: float | None = None,
     request: Request | None = None,
 ) -> Shown:
-    """Find the weaknesses that a timeline shows, and the checks that it passes.
+    """Find the weaknesses that an eviction's timeline shows, and those that it rules out.
 
-    Where connections prove nothing, the EndpointSlices are still evaluated. ``grace`` is the kill's
-    grace period, unless it used the pod's own. ``request`` is what the successor was sent, if it
-    got more than connections.
+    ``serving`` is the Service and port that were measured, and ``replicas`` the workload's size.
+    ``grace`` is the kill's grace period, unless it used the pod's own. ``request`` is what the
+    successor was sent, if it got more than connections.
     """
     if not serving.service:
         return Shown()
+    # "Blind" is why connections to the pods prove nothing. The EndpointSlices count even then.
     blind = serving.blind or (MISSED_STOP if timeline.has_begun_late else "")
     if not blind and (error := timeline.baseline_error):
         blind = (
@@ -300,11 +293,15 @@ def evaluate_shutdown(
         )
     results: list[Result] = []
     if not blind:
+        # A pod that got less time to stop than in a deploy isn't judged by how it stopped.
         if not serving.is_cut_short(grace):
-            results += _check_stop(serving, timeline)
-        results += _check_start(timeline, request)
+            results.append(_check_stop(serving, timeline))
+        if timeline.successor_ready_at is not None:
+            results.append(_check_start(timeline, timeline.successor_ready_at, request))
     results += _check_endpoints(serving, timeline, replicas)
     shown = with_results(Shown(blind=blind), results)
+    # Without a probe that sends requests, a pod may accept connections and still answer with
+    # errors.
     if serving.unprobed and request is None and READY_TOO_EARLY in shown.passed:
         step = "add a gRPC readiness probe" if serving.lacks_http else Step.ADD_PATH.text()
         why = (
@@ -316,7 +313,7 @@ def evaluate_shutdown(
 
 
 def with_results(shown: Shown, results: Sequence[Result]) -> Shown:
-    """Add results. Each replaces a pass or a doubt with its code."""
+    """Add results to ``shown``. Each replaces an earlier pass or doubt about the same weakness."""
     weaknesses = tuple(result for result in results if isinstance(result, Weakness))
     passed: dict[str, str] = dict(result for result in results if isinstance(result, tuple))
     unknown = {result.code: result.why for result in results if isinstance(result, Undecided)}
@@ -334,26 +331,26 @@ def describe_gap(serving: Serving, timeline: Timeline, grace: float | None = Non
     if not serving.service or serving.blind:
         return None
     if timeline.baseline_error:
+        # A pod that couldn't be reached before the kill has no samples to miss.
         return MISSED_STOP if timeline.has_begun_late else None
     if timeline.has_missed_stop and not serving.is_cut_short(grace):
         return MISSED_STOP
     return _MISSED_START if timeline.has_missed_start else None
 
 
-def _check_stop(serving: Serving, timeline: Timeline) -> Iterator[Result]:
+def _check_stop(serving: Serving, timeline: Timeline) -> Result:
     """Check whether the victim stopped accepting connections too soon."""
     stopped = timeline.refused_at
-    if stopped is None or not timeline.has_stopped_too_soon:
-        seen = f"it accepted connections for {timeline.last_accepted:.1f} s {_AFTER}"
-        if timeline.has_stayed_long_enough:
-            yield DROPS_CONNECTIONS, seen
-        elif timeline.has_missed_stop:
-            yield Undecided(DROPS_CONNECTIONS, MISSED_STOP)
-        else:
-            yield Undecided(DROPS_CONNECTIONS, f"{seen}, which is too close to the limit to tell")
-        return
-    after = describe_delay(stopped)
-    yield drops_connections(serving, f"a pod stopped accepting connections {after}")
+    if stopped is not None and timeline.has_stopped_too_soon:
+        seen = f"a pod stopped accepting connections {describe_delay(stopped)}"
+        return drops_connections(serving, seen)
+    seen = f"it accepted connections for {timeline.last_accepted_at:.1f} s {_AFTER}"
+    # It accepted connections until no client was sent to it any more.
+    if timeline.last_accepted_at >= timeline.routed_until:
+        return DROPS_CONNECTIONS, seen
+    if timeline.has_missed_stop:
+        return Undecided(DROPS_CONNECTIONS, MISSED_STOP)
+    return Undecided(DROPS_CONNECTIONS, f"{seen}, which is too close to the limit to tell")
 
 
 def describe_delay(seconds: float) -> str:
@@ -367,41 +364,37 @@ def drops_connections(serving: Serving, observation: str) -> Weakness:
     return Weakness(DROPS_CONNECTIONS, seen, suggest_sleep(serving))
 
 
-def _check_start(timeline: Timeline, request: Request | None) -> Iterator[Result]:
+def _check_start(timeline: Timeline, ready_at: float, request: Request | None) -> Result:
     """Check whether the successor accepted connections, or the ``request``, once it was Ready."""
-    if timeline.successor_ready is None:
-        return
-    if request and request.strict and (cold_until := timeline.cold_until) is not None:
-        seconds = cold_until - timeline.successor_ready
-        lasting = "" if math.isinf(seconds) else f" for its first {seconds:.0f} s"
-        yield Weakness(READY_TOO_EARLY, f"a new pod was Ready, but requests to it hung{lasting}")
-        return
-    if not timeline.accepted:
-        yield Undecided(READY_TOO_EARLY, "its new pod was not seen to serve")
-        return
+    tries = timeline.successor
+    # A request for the path that the owner named hung: the pod was Ready before it was warm.
+    if request and request.strict and any(tried.has_hung for tried in tries):
+        served_at = next((tried.at for tried in tries if not tried.error), None)
+        lasting = "" if served_at is None else f" for its first {served_at - ready_at:.0f} s"
+        return Weakness(READY_TOO_EARLY, f"a new pod was Ready, but requests to it hung{lasting}")
+    if not timeline.has_successor_served:
+        return Undecided(READY_TOO_EARLY, "its new pod was not seen to serve")
     serves = "answered without an error" if request else "accepted connections"
     # Only a refusal comes from the pod itself: the network may need a while to reach a new one.
     if (early := timeline.seconds_ready_too_early(turned_away=True)) >= _MIN_NOTICEABLE:
-        message = f"a new pod was Ready {early:.0f} s before it {serves}"
-        yield Weakness(READY_TOO_EARLY, message)  # its fix depends on the pod: see fit_advice
-    elif timeline.seconds_ready_too_early() >= _MIN_NOTICEABLE:
-        yield Undecided(READY_TOO_EARLY, "chaosd could not reach its new pod at first")
-    elif timeline.has_missed_start or not timeline.has_no_gaps:
-        yield Undecided(READY_TOO_EARLY, "chaosd's checks of its new pod had gaps")
-    else:
-        yield READY_TOO_EARLY, f"its new pod {serves} once it was Ready"
+        # Its fix depends on the pod, and is added later.
+        return Weakness(READY_TOO_EARLY, f"a new pod was Ready {early:.0f} s before it {serves}")
+    if timeline.seconds_ready_too_early() >= _MIN_NOTICEABLE:
+        return Undecided(READY_TOO_EARLY, "chaosd could not reach its new pod at first")
+    if timeline.has_missed_start or not timeline.has_no_gaps:
+        return Undecided(READY_TOO_EARLY, "chaosd's checks of its new pod had gaps")
+    return READY_TOO_EARLY, f"its new pod {serves} once it was Ready"
 
 
 def _check_endpoints(serving: Serving, timeline: Timeline, replicas: int) -> Iterator[Result]:
     """Check whether the Service always had a pod to send requests to."""
     if serving.alone and replicas > 1:
         return  # a Service for this pod alone, as each member of a database may have one
-    if timeline.longest_outage >= _MIN_NOTICEABLE:
-        message = (
-            f"no pod of Service {serving.service} was ready for {timeline.longest_outage:.0f} s"
-        )
+    outage_seconds = timeline.longest_outage_seconds
+    if outage_seconds >= _MIN_NOTICEABLE:
+        message = f"no pod of Service {serving.service} was ready for {outage_seconds:.0f} s"
         yield Weakness(NO_READY_ENDPOINT, message, SECOND_REPLICA if replicas == 1 else "")
     elif not timeline.has_no_gaps:
         yield Undecided(NO_READY_ENDPOINT, "its endpoints could not always be read")
-    elif replicas > 1 and timeline.successor_ready is not None:
+    elif replicas > 1 and timeline.successor_ready_at is not None:
         yield NO_READY_ENDPOINT, "its Service always had a ready pod"

@@ -1,4 +1,11 @@
-"""Keep a connection to a pod while a container behind its Service's port is crashed."""
+"""Tests whether a proxy in a pod keeps its clients while the application behind it is crashed.
+
+When chaosd crashes the application's container, a proxy in the same pod (nginx, say) lives on. The
+pod leaves its Service, so new connections go elsewhere. But a client that is already connected may
+stay, and get only errors. So the sampler of a crash also runs :class:`CrashSamples`, which plays
+such a client: it sends request after request on one connection to the victim. What these met is
+stored with the kill, and may be the weakness ``proxyKeepsConnections``.
+"""
 
 import math
 from typing import override
@@ -22,9 +29,9 @@ from chaosd.measure.shutdown.proxied import Calls
 
 
 class CrashSamples:
-    """Calls the victim on one connection, for as long as its Service is tried.
+    """Calls the victim on one connection, for as long as the Service check tries its Service.
 
-    A proxy outlives the crash, so its clients stay although the pod has left its Service.
+    ``crashed`` names the container that will be crashed. ``start`` runs the calls on a thread.
     """
 
     def __init__(
@@ -32,17 +39,20 @@ class CrashSamples:
     ) -> None:
         self._service = service
         is_grpc = bool(service.route.request and service.route.request.grpc)
-        caller = _StayingChannel if is_grpc else _StayingCaller
-        self._caller = caller(peer_of(service), Stop(math.inf), clock, self._request)
+        caller_type = _StayingChannel if is_grpc else _StayingCaller
+        # The pod isn't stopped, so no grace period makes the caller hang up.
+        self._caller = caller_type(peer_of(service), Stop(math.inf), clock, self._next_request)
         shape = service.serving.shape
         listener = shape.front or service.serving.container
         # The proxies' settings that the weakness suggests don't close a gRPC channel.
         has_fix = crashed in (shape.application, shape.alternative) and not is_grpc
         self._proxy = listener if has_fix else None
-        if listener != crashed and self._request():
+        # If the container with the port is crashed itself, no connection outlives the crash.
+        if listener != crashed and self._next_request():
             start(self._caller.run)
 
-    def _request(self) -> Request | None:
+    def _next_request(self) -> Request | None:
+        """Return what to send next, such that a proxy's errors fail it. None ends the calls."""
         request = self._service.kept_request if self._service.is_dialing else None
         return request and replace(request, is_proxied=True)
 
@@ -53,17 +63,23 @@ class CrashSamples:
     def evaluate(self, observed: Observed) -> Shown:
         """Evaluate the calls, given what the Service check has seen of the crash."""
         calls, has_slow_tail = self._caller.calls, self._service.has_slow_tail(observed)
-        hangs = (n for n, it in enumerate(calls.samples) if it.has_hung and it.at >= observed.sent)
-        if not has_slow_tail and (first := next(hangs, None)) is not None:
-            # The proxy may have held it until the application was back, however long that took.
-            calls = Calls(calls.samples[: first + 1], math.inf)
+        # With a slow tail, some requests hang even without a crash, so a hang says nothing.
+        for index, call in enumerate(calls.samples):
+            if not has_slow_tail and call.has_hung and call.at >= observed.sent:
+                # The proxy may have held it until the application was back, however long that
+                # took. So later calls don't count, and the end of the failures is unknown.
+                calls = Calls(calls.samples[: index + 1], math.inf)
+                break
         if observed.noise.is_seen or has_slow_tail:
             calls = calls.without_noise(has_slow_tail=has_slow_tail)
         return evaluate_crash(calls, observed.sent, self._proxy)
 
 
 class _StayingCaller(PooledCaller):
-    """Stays until an error has ended its connection. A real client then goes to the Service."""
+    """A caller that stays until an error has ended its connection.
+
+    A real client would then connect to the Service again, and reach another pod.
+    """
 
     @override
     def _is_over(self, _now: float, /) -> bool:
@@ -74,7 +90,7 @@ class _StayingCaller(PooledCaller):
 
 
 class _StayingChannel(_StayingCaller):
-    """Makes all its gRPC health calls on one channel."""
+    """A staying caller for gRPC, which makes all its health calls on one channel."""
 
     _channel: Channel | None = None
 

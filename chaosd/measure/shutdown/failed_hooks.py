@@ -1,6 +1,9 @@
-"""Find the preStop hooks that should have slept, and didn't.
+"""Finds the preStop hooks of an evicted pod that should have slept, and didn't. Pure.
 
-If an image lacks a hook's command, the kubelet only writes an Event, and sends SIGTERM at once.
+If an image lacks a hook's command, such as ``sleep``, the kubelet only writes an Event, and sends
+SIGTERM at once. chaosd notices that from the timing: the pod ended, or closed its port, before the
+sleep was over. The code that suggests fixes needs to know, because a longer sleep of the same kind
+wouldn't help. So the finding goes into ``Patchable``, which says what a patch of the pod can use.
 """
 
 from collections.abc import Callable
@@ -21,23 +24,24 @@ def with_failed_sleeps(
 ) -> Patchable:
     """Note the sleep commands that were cut short, in a pod that got its full grace period.
 
-    Times are seconds since the eviction was sent. ``ended`` is when the pod was seen to have ended,
-    and ``closed_before`` names the container that had closed its port well before a time.
+    Times are seconds since the eviction was sent. ``ended`` is when the pod was seen to have ended.
+    ``closed_before`` gets a time, and names the container that had closed its port well before it.
     """
-    failed = {}
+    failed_sleeps = {}
     for container in pod.own_containers:
         hook = container.pre_stop
+        # Only a command can be missing. The kubelet runs a sleep action itself.
         if hook is None or hook.exec is None:
             continue
-        due = min(sleep_seconds(hook) or 0, pod.spec.termination_grace_period_seconds)
-        has_ended = ended is not None and ended < due - _MARGIN
-        if due and (has_ended or closed_before(due) == container.name):
-            failed[container.name] = due
-    return replace(patchable, failed_sleeps=failed)
+        sleep = min(sleep_seconds(hook) or 0, pod.spec.termination_grace_period_seconds)
+        has_ended = ended is not None and ended < sleep - _MARGIN
+        if sleep and (has_ended or closed_before(sleep) == container.name):
+            failed_sleeps[container.name] = sleep
+    return replace(patchable, failed_sleeps=failed_sleeps)
 
 
 def describe_failed_sleep(patchable: Patchable, container: str, seen: str) -> str:
-    """Add to what was ``seen`` that the container's hook didn't wait, if that is known."""
-    if (due := patchable.failed_sleeps.get(container)) is None:
+    """Add to a weakness's sentence (``seen``) that the container's hook didn't wait, if so."""
+    if (sleep := patchable.failed_sleeps.get(container)) is None:
         return seen
-    return f"{seen}. Its preStop hook didn't wait for {due} s: the image may lack the command"
+    return f"{seen}. Its preStop hook didn't wait for {sleep} s: the image may lack the command"

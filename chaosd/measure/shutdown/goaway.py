@@ -1,4 +1,10 @@
-"""Keep a gRPC connection to the victim, to see whether GOAWAY comes before it is closed."""
+"""Keeps a gRPC connection to a pod during its eviction, to see how the pod ends it.
+
+A gRPC server that stops gracefully first sends GOAWAY, the HTTP/2 frame that tells clients to go
+elsewhere. If it just closes the connection, calls can fail at each deploy: that is the weakness
+``closesWithoutGoaway``. The sampler of an eviction runs a :class:`GoAwayWatch` on a thread from
+before the kill, and stores what ``evaluate`` returns with the kill.
+"""
 
 import math
 from contextlib import closing
@@ -28,9 +34,11 @@ class GoAwayWatch(Holder):
     """
 
     _end: ChannelEnd | None = None
+    """How the last connection ended, if that may have been the pod's shutdown."""
 
     @override
     def _hold(self) -> str | None:
+        """Connect again after each end of a connection, until that fails. Return why it stopped."""
         peer = self._peer
         usual_age = math.inf  # of connections that it ended while it kept serving
         age = math.inf
@@ -44,11 +52,13 @@ class GoAwayWatch(Holder):
             except GoAway:
                 return None
             except OSError as error:
+                # After an end, this is how a pod that has stopped looks, and that end stays.
                 return f"the health call failed ({describe_os_error(error).lower()})"
+            # The pod still serves, so the last end wasn't its shutdown.
             self._end = None
             usual_age = min(usual_age, age)
             opened = self._clock.boot()
-            self.ready.set()
+            self.ready.set()  # the kill may come
             with closing(channel):
                 try:
                     end = self._wait_for_end(channel)
@@ -65,17 +75,18 @@ class GoAwayWatch(Holder):
     def _wait_for_end(self, channel: Channel) -> ChannelEnd | None:
         """Wait until the pod ends the connection; None if chaosd has to let go first."""
         try:
-            while not self._closed.is_set() and self._clock.boot() < self._stop.let_go:
+            while not self._closed.is_set() and self._clock.boot() < self._stop.let_go_at:
                 channel.idle(Deadline(POLL))
         except GoAway as goaway:
             return ChannelEnd(self._clock.boot(), goaway.code)
-        except BadAnswer:
+        except BadAnswer:  # an OSError too, but then it is chaosd that ends the connection
             raise
-        except OSError:
+        except OSError:  # closed without GOAWAY
             return ChannelEnd(self._clock.boot())
         return None
 
     @override
     def evaluate(self) -> Shown:
-        shown = evaluate_channel(self._end, self._stop, self._why)
+        """Judge the connection's end. Whether calls in flight are finished stays unknown."""
+        shown = evaluate_channel(self._end, self._stop, self._why_given_up)
         return merge(shown, Shown(unknown={CUTS_REQUESTS: _NO_SLOW_CALL}))

@@ -1,4 +1,14 @@
-"""Choose what chaosd holds open on a victim while it stops: slow requests, or a gRPC connection."""
+"""Chooses and runs the check of what an evicted pod does to its requests in flight.
+
+The check needs something that is open on the pod when it gets SIGTERM, and a *holder* keeps that
+open. For a gRPC port, it is an idle connection, which shows whether the pod sends GOAWAY. For
+HTTP/1.1, it is requests for the *slow path*: a path that takes some seconds, which the owner names
+in the annotation ``chaosd.io/slow-path``. The kill waits for one *trial* of that path. Most pods
+get neither.
+
+The sampler of an eviction creates an :class:`InFlight` before the kill, and stores what it
+evaluates with the kill.
+"""
 
 from functools import partial
 
@@ -21,22 +31,24 @@ from chaosd.measure.shutdown.slow_path import QUICK_TIMEOUT, SlowPlan, SlowReque
 
 _MAX_LATE = 20.0
 """Seconds after its scheduled time until which a kill waits for a trial. At 30 it is skipped."""
-_MIN_PATIENCE = 2.0
+_MIN_SECONDS_FOR_TRIAL = 2.0
+"""With fewer seconds left for a trial, none is made."""
 
 
 def longest_wait(plan: MeasurementPlan, clock: ServerClock) -> float:
-    """Real seconds for which a kill may have to wait beyond its baseline."""
+    """Return the real seconds by which a slow path's trial may extend the wait for a kill."""
     if not plan.shutdown or plan.subjects[0].slow_path is None:
         return 0.0
-    return clock.real(_patience(plan)) + 3 * QUICK_TIMEOUT
+    return clock.real(_seconds_for_trial(plan)) + 3 * QUICK_TIMEOUT
 
 
-def _patience(plan: MeasurementPlan) -> float:
+def _seconds_for_trial(plan: MeasurementPlan) -> float:
+    """Return how long a kill can wait for the trial, given how late it is already."""
     return max(0.0, min(MAX_TRIAL_SECONDS, _MAX_LATE - plan.late))
 
 
 class InFlight:
-    """The check of one victim's requests in flight. The kill is due at ``due``."""
+    """The check of one victim's requests in flight. The kill is ``due`` on the boot clock."""
 
     def __init__(
         self,
@@ -47,15 +59,17 @@ class InFlight:
         start: Start,
     ) -> None:
         self._check = _choose_holder(service, plan, due, clock, start)
+        """The holder, or else the result that is known without one."""
         if isinstance(self._check, Holder):
             start(self._check.run)
 
     @property
     def is_ready(self) -> bool:
-        """Whether the kill need wait no longer."""
+        """Whether the kill may come, because something is held open or never will be."""
         return not isinstance(self._check, Holder) or self._check.ready.is_set()
 
     def record_kill(self, sent: float) -> None:
+        """Note when the kill was sent."""
         if isinstance(self._check, Holder):
             self._check.record_kill(sent)
 
@@ -65,20 +79,21 @@ class InFlight:
             self._check.close()
 
     def evaluate(self) -> Shown:
+        """Return the weaknesses that were found, ruled out or left undecided."""
         return self._check.evaluate() if isinstance(self._check, Holder) else self._check
 
 
 def _choose_holder(
     service: ServiceSamples, plan: MeasurementPlan, due: float, clock: ServerClock, start: Start
 ) -> Holder | Shown:
-    """Return the holder for a kill that is due at ``due``, or else what to say about it."""
-    subject = service.subject
-    serving = service.serving
-    pod = service.pod
+    """Return the holder that fits the victim, or else a result that says why there is none."""
+    subject, serving, pod = service.subject, service.serving, service.pod
     speaks_grpc = serving.protocol in HTTP2_ONLY
     asks_for_calls = subject.requests or subject.path is not None
+    # Neither the owner nor the policy has asked for such requests, so there is nothing to say.
     if subject.slow_path is None and not (speaks_grpc and asks_for_calls):
         return Shown()
+    # A mesh's proxy, for example, would hold the connection in the pod's place.
     if serving.blind:
         code = CLOSES_WITHOUT_GOAWAY if speaks_grpc else CUTS_REQUESTS
         return Shown(unknown={code: f"connections to its pod prove nothing: {serving.blind}"})
@@ -90,16 +105,18 @@ def _choose_holder(
     slow_path = subject.slow_path or ""
     if why := why_no_slow_requests(serving, slow_path):
         return Shown(unknown={CUTS_REQUESTS: why})
-    if _patience(plan) < _MIN_PATIENCE:
+    if _seconds_for_trial(plan) < _MIN_SECONDS_FOR_TRIAL:
         why = "the kill was too late to wait for a trial of the slow path"
         return Shown(unknown={CUTS_REQUESTS: why})
+    # Quick requests between the slow ones show when the pod begins to stop.
     paths = (serving.probe_path, subject.path, "/")
-    quick = tuple(dict.fromkeys(path for path in paths if path and is_path(path)))
-    return SlowRequests(peer, stop, clock, SlowPlan(slow_path, quick, due, _patience(plan)), start)
+    quick_paths = tuple(dict.fromkeys(path for path in paths if path and is_path(path)))
+    slow_plan = SlowPlan(slow_path, quick_paths, due, _seconds_for_trial(plan))
+    return SlowRequests(peer, stop, clock, slow_plan, start)
 
 
 def peer_of(service: ServiceSamples) -> Peer:
-    """Where the victim listens for its Service."""
+    """Return the address, port and headers with which to call the victim directly."""
     pod, serving = service.pod, service.serving
     headers = serving.shape.headers
     host = f"{serving.service}.{pod.namespace}.svc"

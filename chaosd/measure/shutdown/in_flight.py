@@ -1,7 +1,15 @@
-"""The verdict on requests in flight: does a pod that stops finish them, and warn its channels?
+"""Judges what an evicted pod did to the clients that were connected to it. Pure.
 
-:mod:`chaosd.measure.shutdown.slow_path` and :mod:`chaosd.measure.shutdown.goaway` take the samples.
-Nothing here waits or does I/O. All times are on the boot clock.
+There are two questions, each with a weakness:
+
+- ``cutsRequests``: did the pod finish its requests in flight? chaosd keeps requests for the *slow
+  path* open, which the owner names in an annotation. One *trial* before the kill shows whether that
+  path is fit for this (:mod:`chaosd.measure.shutdown.slow_path`).
+- ``closesWithoutGoaway``: did it warn a gRPC client with GOAWAY before it closed the connection
+  (:mod:`chaosd.measure.shutdown.goaway`)?
+
+Those modules take the samples, and call this one. Each answer is a ``Shown``, in which the weakness
+is found, ruled out (``passed``) or ``unknown``. Times are on the boot clock, in seconds.
 """
 
 import math
@@ -10,8 +18,9 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from chaosd.evidence.codes import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
+from chaosd.evidence.wording.findings import open_connections as wording
 from chaosd.k8s.owner_keys import SLOW_PATH
-from chaosd.ledger.shown import Shown, Weakness
+from chaosd.ledger.shown import Shown
 
 MAX_TRIAL_SECONDS = 10.0
 """How long a slow path may take. The kill waits for its trial."""
@@ -19,54 +28,41 @@ _MIN_TRIAL_SECONDS = 1.0
 _TIME_TO_EXIT = 3.0
 """So many seconds before the end of the grace period, chaosd has let go of the pod. Else it could
 be the reason why the pod is killed."""
-_FINISH_REQUESTS = (
-    "On SIGTERM, stop listening, finish the requests in flight, and only then exit. A preStop sleep"
-    " is not enough, because callers on open connections keep sending. Node.js: server.close(),"
-    " answer with Connection: close, and under npm start, use exec node. Go: wait until"
-    " Server.Shutdown returns. nginx: stop it with SIGQUIT. PHP-FPM: SIGQUIT and"
-    " process_control_timeout. gunicorn and uvicorn: a graceful timeout that is longer than the"
-    " slowest request."
-)
-_SEND_GOAWAY = (
-    "On SIGTERM, stop the gRPC server gracefully, and exit when its calls have ended. Go:"
-    " GracefulStop(). Python: stop(grace).wait(), with a grace that is longer than the slowest"
-    " call. Node.js: tryShutdown(). Java: shutdown() and awaitTermination()."
-)
 
 
 class Stop(Struct, frozen=True):
-    """How a container is stopped: SIGTERM after ``sleep`` seconds, SIGKILL after ``grace``.
+    """The schedule by which the kubelet stops a container after an eviction."""
 
-    ``sleep`` is 0 if its preStop hook does something else. ``sent`` is when the kill was sent.
-    """
-
-    grace: float
-    sleep: float = 0.0
-    sent: float = math.inf
-
-    @property
-    def sigterm(self) -> float:
-        """The earliest time at which it gets SIGTERM."""
-        return self.sent + self.sleep
+    grace_seconds: float
+    """From the eviction to SIGKILL."""
+    sleep_seconds: float = 0.0
+    """From the eviction to SIGTERM: its preStop sleep. 0 if its hook does something else."""
+    sent_at: float = math.inf
+    """When the eviction was sent; inf until then."""
 
     @property
-    def let_go(self) -> float:
+    def sigterm_at(self) -> float:
+        """The earliest time at which the container gets SIGTERM."""
+        return self.sent_at + self.sleep_seconds
+
+    @property
+    def let_go_at(self) -> float:
         """By when chaosd must hold no request or connection."""
-        return self.sent + self.grace - _TIME_TO_EXIT
+        return self.sent_at + self.grace_seconds - _TIME_TO_EXIT
 
 
 class SlowRequest(Struct, frozen=True):
-    """One request for the slow path. ``ended`` is inf while it is in flight.
-
-    ``status`` is that of a complete answer. ``is_cut``: the pod closed the connection before that.
-    ``is_accepted``: while it was in flight, the pod answered a later request as usual.
-    """
+    """One request for the slow path."""
 
     sent: float
     ended: float = math.inf
+    """inf while the request is in flight."""
     status: int | None = None
+    """The status of its answer, if that was complete."""
     is_cut: bool = False
+    """Whether the pod closed the connection before the answer was complete."""
     is_accepted: bool = False
+    """Whether the pod answered a later request as usual while this one was in flight."""
     error: str | None = None
 
     @property
@@ -86,7 +82,8 @@ def why_unfit(trial: SlowRequest, stop: Stop) -> str | None:
         return f"{path} failed before the kill ({trial.failure})"
     if seconds <= _MIN_TRIAL_SECONDS:
         return f"{path} took {seconds:.1f} s, and must take over a second"
-    if seconds + _TIME_TO_EXIT > (left := max(stop.grace - stop.sleep, 0)):
+    left = max(stop.grace_seconds - stop.sleep_seconds, 0)
+    if seconds + _TIME_TO_EXIT > left:
         return (
             f"{path} took {seconds:.1f} s, and must end {_TIME_TO_EXIT:g} s before the {left:g} s"
             " that the pod has after SIGTERM"
@@ -102,19 +99,18 @@ def evaluate_requests(
     ``stopping`` is when it was seen to refuse or close connections: the kubelet doesn't say when it
     sends SIGTERM. ``why`` says why chaosd gave up, if it did.
     """
-    last_success = max((each.sent for each in requests if each.has_succeeded), default=-math.inf)
+    last_success = max((slow.sent for slow in requests if slow.has_succeeded), default=-math.inf)
     # A request that crosses the start of a shutdown may be dropped by any server.
     accepted = [request for request in requests if request.is_accepted]
     for request in accepted:
+        # A 5xx counts only if the pod was seen to stop.
         has_failed = request.is_cut or (stopping is not None and (request.status or 0) >= 500)
         # If it served as before afterwards, the failure had another cause.
-        if has_failed and request.ended >= max(stop.sigterm, last_success):
-            seen = (
-                f"a request in flight failed {request.ended - stop.sent:.1f} s after its pod was"
-                f" told to stop ({request.failure}), so slow requests can fail at each deploy"
-            )
-            return Shown((Weakness(CUTS_REQUESTS, seen, _FINISH_REQUESTS),))
-    if stopping is None or stopping < stop.sent:
+        if has_failed and request.ended >= max(stop.sigterm_at, last_success):
+            seconds = request.ended - stop.sent_at
+            return Shown((wording.describe_cut_request(seconds, request.failure),))
+    # A pass needs a request that was in flight when the pod began to stop, and then succeeded.
+    if stopping is None or stopping < stop.sent_at:
         why = why or "the pod was not seen starting to shut down while a slow request was in flight"
         return Shown(unknown={CUTS_REQUESTS: why})
     held = [request for request in accepted if request.ended > stopping]
@@ -136,19 +132,16 @@ class ChannelEnd(Struct, frozen=True):
 def evaluate_channel(end: ChannelEnd | None, stop: Stop, why: str | None = None) -> Shown:
     """Decide whether the pod sent GOAWAY before it closed a connection.
 
-    ``end`` is that of the last connection. ``why`` says why there may be none.
+    ``end`` is how the last connection ended. ``why`` says why there may be no such end.
     """
-    if end is None or end.at < stop.sent:
+    if end is None or end.at < stop.sent_at:
         why = why or "no connection was open when the pod stopped"
         return Shown(unknown={CLOSES_WITHOUT_GOAWAY: why})
-    after = f"{end.at - stop.sent:.1f} s after it was told to stop"
+    seconds = end.at - stop.sent_at
     if end.goaway is None:
-        seen = (
-            f"a pod closed a gRPC connection without GOAWAY {after}, so calls on open channels can"
-            " fail at each deploy"
-        )
-        return Shown((Weakness(CLOSES_WITHOUT_GOAWAY, seen, _SEND_GOAWAY),))
+        return Shown((wording.describe_missing_goaway(seconds),))
     if end.goaway:
         why = f"its GOAWAY had the error code {end.goaway}, which may not be a graceful stop"
         return Shown(unknown={CLOSES_WITHOUT_GOAWAY: why})
-    return Shown(passed={CLOSES_WITHOUT_GOAWAY: f"it sent GOAWAY {after}"})
+    seen = f"it sent GOAWAY {seconds:.1f} s after it was told to stop"
+    return Shown(passed={CLOSES_WITHOUT_GOAWAY: seen})

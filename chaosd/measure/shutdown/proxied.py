@@ -1,6 +1,9 @@
-"""The shutdown probe's verdict behind a proxy, which accepts connections for a dead application.
+"""Judges how an evicted pod stopped, if a proxy stands in front of its application. Pure.
 
-``pooled`` takes the samples. Nothing here waits or does I/O.
+A proxy in the pod (nginx, or a mesh's sidecar) accepts connections even for a dead application. So
+the verdict from bare connections, which comes in as a ``Shown``, is corrected here with ``Calls``:
+the requests that chaosd sent through the proxy on a connection that it kept open. Each weakness is
+found, ruled out or left undecided:
 
 - Failures within 2 seconds of leaving the Service are ``dropsConnections``. They are
   ``stopsBeforeProxy`` if the proxy has a preStop hook and sent the errors.
@@ -10,7 +13,8 @@
   a request showed that the application still serves.
 
 gRPC calls use new connections, so they show only the first 2 seconds. They rule out
-``stopsBeforeProxy`` only if the hooks do nothing but sleep.
+``stopsBeforeProxy`` only if the hooks do nothing but sleep. ``order`` always has the application's
+and the proxy's containers, with their preStop sleeps.
 """
 
 import math
@@ -45,24 +49,23 @@ _REDIRECTS = range(300, 400)
 
 
 class Calls(Struct, frozen=True):
-    """The requests of a pooled caller to the victim, in order.
-
-    ``ended`` is when it had no connection left: None while it has one, and inf if that is unknown.
-    ``is_pooled`` is false if each request had a connection of its own.
-    """
+    """The requests that a client with a connection pool sent to the killed pod, in order."""
 
     samples: Sequence[Sample] = ()
     ended: float | None = None
+    """When the client had no connection left: None while it has one, and inf if that is unknown
+    because chaosd gave up on a request (it *lost track*)."""
     is_pooled: bool = True
+    """False if each request had a connection of its own."""
 
     @classmethod
-    def merge(cls, of_callers: Sequence[Calls]) -> Calls:
+    def merge(cls, callers: Sequence[Calls]) -> Calls:
         """Combine the calls of several callers. One that lost track counts only if all did."""
-        known = [calls for calls in of_callers if calls.ended != math.inf] or of_callers
+        known = [calls for calls in callers if calls.ended != math.inf] or callers
         samples = sorted(chain(*(calls.samples for calls in known)), key=lambda call: call.at)
         ends = [calls.ended for calls in known if calls.ended is not None]
         ended = max(ends) if len(ends) == len(known) else None
-        return cls(samples, ended, all(calls.is_pooled for calls in of_callers))
+        return cls(samples, ended, all(calls.is_pooled for calls in callers))
 
     def since(self, killed_at: float) -> Calls:
         """Shift all times so that ``killed_at`` becomes 0."""
@@ -71,7 +74,11 @@ class Calls(Struct, frozen=True):
         return replace(self, samples=samples, ended=ended)
 
     def without_noise(self, *, has_slow_tail: bool) -> Calls:
-        """Drop single failures of the owner's path. With a slow tail, also a hang at the end."""
+        """Drop single failures of the owner's path, such as a healthy application has too.
+
+        ``has_slow_tail`` says that some requests hang even without a kill. A lone hang at the end
+        is then dropped too.
+        """
         samples = without_lone_failures(self.samples)
         if has_slow_tail and len(samples) > 1 and samples[-2].is_served and samples[-1].has_hung:
             samples.pop()
@@ -84,13 +91,17 @@ class Calls(Struct, frozen=True):
             return MISSED_STOP
         # The Service check may not have added the path's last slash yet.
         settled = [*dropwhile(lambda sample: sample.status in _REDIRECTS, before)] or before
+        # A few 5xx or hangs are normal for some applications.
         if sum(sample.may_be_noise for sample in settled) <= _MAX_NOISE * len(settled):
             settled = [sample for sample in settled if not sample.may_be_noise]
-        odd = next((sample for sample in settled if not sample.is_served), None)
-        return f"a request to the pod failed before the kill ({odd.describe()})" if odd else None
+        for sample in settled:
+            if not sample.is_served:
+                return f"a request to the pod failed before the kill ({sample.describe()})"
+        return None
 
     @property
     def last_served(self) -> float:
+        """When the pod last answered with a 2xx; -inf if it never did."""
         return max((sample.at for sample in self.samples if sample.is_served), default=-math.inf)
 
     @property
@@ -101,7 +112,7 @@ class Calls(Struct, frozen=True):
 
     @property
     def proxy_errors(self) -> list[Sample]:
-        """Those of the last failures in which the proxy answered for the application."""
+        """The errors that the proxy sent in the application's place, among ``last_failures``."""
         return [sample for sample in self.last_failures if sample.is_from_proxy]
 
     def has_missed_stop(self, timeline: Timeline) -> bool:
@@ -111,13 +122,14 @@ class Calls(Struct, frozen=True):
 
 
 def without_calls(shown: Shown, order: StopOrder | None, why: str) -> Shown:
-    """Withdraw what only connections to a proxy have cleared. Their failures still count."""
+    """Correct ``shown`` if no request could be sent through the proxy, for the reason ``why``."""
+    # Connections to a proxy rule out nothing, though their failures still count.
     cleared = (code for code in (DROPS_CONNECTIONS, READY_TOO_EARLY) if code in shown.passed)
     results: list[Result] = [Undecided(code, why) for code in cleared]
-    if order and not _has_dropped(shown):
-        if weakness := _suspect_hooks(order):
+    if order and not _has_dropped_connections(shown):
+        if weakness := _find_unequal_sleeps(order):
             results.append(weakness)
-        elif not shown.blind:  # which says more
+        elif not shown.blind:  # that reason, why connections prove nothing, says more
             results.append(Undecided(STOPS_BEFORE_PROXY, why))
     return with_results(shown, results)
 
@@ -129,7 +141,7 @@ def with_calls(
 
     ``order`` is None if the only proxy is a mesh's.
     """
-    if _has_dropped(shown):
+    if _has_dropped_connections(shown):
         return shown
     results = [*_check_while_routed(serving, timeline, calls, order)]
     if order and not any(isinstance(result, Weakness) for result in results):
@@ -137,8 +149,11 @@ def with_calls(
     return with_results(shown, results)
 
 
-def _has_dropped(shown: Shown) -> bool:
-    """Its fix gives every container a sleep, and a second patch could undo that."""
+def _has_dropped_connections(shown: Shown) -> bool:
+    """Whether ``dropsConnections`` was found already.
+
+    Its fix gives every container a sleep, and the patch for a second weakness could undo that.
+    """
     return any(weakness.code == DROPS_CONNECTIONS for weakness in shown.weaknesses)
 
 
@@ -146,17 +161,18 @@ def _check_while_routed(
     serving: Serving, timeline: Timeline, calls: Calls, order: StopOrder | None
 ) -> Iterator[Result]:
     """Check whether the application answered until no new caller was sent to it."""
-    early = [each for each in calls.last_failures if each.at < timeline.listed_until + SPREAD]
-    routed = (each for each in calls.samples if timeline.sent <= each.at < timeline.routed_until)
-    odd = [sample for sample in routed if not sample.is_served]
+    early = [call for call in calls.last_failures if call.at < timeline.listed_until + SPREAD]
+    routed = (call for call in calls.samples if timeline.sent <= call.at < timeline.routed_until)
+    unserved = [sample for sample in routed if not sample.is_served]
+    # The proxy has a hook and was still there, so it is the application that stops too soon.
     if early and order and order.proxy.pre_stop and calls.proxy_errors:
-        yield _stops_before_proxy(order, calls.proxy_errors)
+        yield _describe_proxy_errors(order, calls.proxy_errors)
         yield Undecided(DROPS_CONNECTIONS, "its application stopped before its proxy")
     elif early:
         seen = f"a pod failed requests ({early[0].error}) {describe_delay(early[0].at)}"
         yield drops_connections(serving, seen)
-    elif len(odd) >= _MIN_ERRORS:
-        why = f"{len(odd)} requests to the stopping pod got no 2xx ({odd[0].describe()})"
+    elif len(unserved) >= _MIN_ERRORS:
+        why = f"{len(unserved)} requests to the stopping pod got no 2xx ({unserved[0].describe()})"
         yield Undecided(DROPS_CONNECTIONS, why)
     elif calls.last_served >= timeline.routed_until:
         seen = f"it still answered requests {describe_delay(calls.last_served)}"
@@ -168,24 +184,26 @@ def _check_while_routed(
 
 
 def _check_afterwards(timeline: Timeline, calls: Calls, order: StopOrder) -> Result:
-    """Check what a caller got that stayed on its connection."""
+    """Check what a caller got that stayed connected after the pod had left its Service."""
     errors = calls.proxy_errors
     if order.keeps_callers and errors and errors[-1].at - errors[0].at > STOP_LIMIT:
-        return _stops_before_proxy(order, errors)
+        return _describe_proxy_errors(order, errors)
     served = calls.last_served
     has_outlasted_routes = served >= timeline.routed_until
     seen = f"its application still answered {describe_delay(served)}"
+    # A mesh has moved its callers to other pods by then.
     if has_outlasted_routes and not order.keeps_callers:
         return STOPS_BEFORE_PROXY, seen
     # A program may delay its own shutdown, so the hooks count only for what wasn't seen.
     is_unseen = served < (order.proxy_sleep or 0) - STOP_LIMIT
-    if is_unseen and (weakness := _suspect_hooks(order)):
+    if is_unseen and (weakness := _find_unequal_sleeps(order)):
         return weakness
     if not calls.is_pooled:
         if has_outlasted_routes and None not in (order.application_sleep, order.proxy_sleep):
             return STOPS_BEFORE_PROXY, f"{seen}, and their sleeps fit; {_NO_POOL}"
         return Undecided(STOPS_BEFORE_PROXY, _NO_POOL)
-    gone = next((each.at for each in timeline.snapshots if not each.has_victim), math.inf)
+    # It passes if the connection or the pod ended soon after the application's last answer.
+    gone = next((read.at for read in timeline.snapshots if not read.has_victim), math.inf)
     ended = gone if calls.ended is None else min(calls.ended, gone)
     if has_outlasted_routes and ended - served <= STOP_LIMIT:
         return STOPS_BEFORE_PROXY, f"{seen}, and its proxy kept no caller after that"
@@ -193,7 +211,8 @@ def _check_afterwards(timeline: Timeline, calls: Calls, order: StopOrder) -> Res
     return Undecided(STOPS_BEFORE_PROXY, why)
 
 
-def _stops_before_proxy(order: StopOrder, errors: Sequence[Sample]) -> Weakness:
+def _describe_proxy_errors(order: StopOrder, errors: Sequence[Sample]) -> Weakness:
+    """Build ``stopsBeforeProxy`` from the errors that the proxy was seen to send."""
     first, last = errors[0], errors[-1]
     seen = (
         f"container {order.application.name} stopped answering {describe_delay(first.at)}, and"
@@ -203,11 +222,12 @@ def _stops_before_proxy(order: StopOrder, errors: Sequence[Sample]) -> Weakness:
     return Weakness(STOPS_BEFORE_PROXY, seen)
 
 
-def _suspect_hooks(order: StopOrder) -> Weakness | None:
-    """The weakness, if the pod's sleeps give the application SIGTERM well before its proxy."""
+def _find_unequal_sleeps(order: StopOrder) -> Weakness | None:
+    """Return ``stopsBeforeProxy`` if the application gets SIGTERM well before its proxy."""
     application, proxy = order.application_sleep, order.proxy_sleep
     if application is None or proxy is None or proxy - application <= STOP_LIMIT:
         return None
+    # The proxy may not need this application, or a mesh has moved its callers by then.
     if order.is_guess or (application > SPREAD and not order.keeps_callers):
         return None
     seen = (

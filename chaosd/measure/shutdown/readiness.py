@@ -1,4 +1,9 @@
-"""Suggest a probe for a pod that is Ready before it serves. Pure."""
+"""Suggests the fix for ``readyTooEarly``: a new pod was Ready before it could serve. Pure.
+
+After an eviction has shown this weakness, :func:`delay_readiness` gets the pod's manifest, and the
+request that the new pod failed. The fix is a probe that tests the same, so that the pod gets no
+traffic until that works. Users get it as a YAML patch, or as a sentence where no patch is safe.
+"""
 
 from chaosd.evidence.fixes.patches import with_note, write_container_patch
 from chaosd.k8s.patches import Settings
@@ -29,9 +34,10 @@ _STARTUP_COST = (
 def delay_readiness(
     pod: ServingPod, serving: Serving, request: Request | None, patchable: Patchable
 ) -> str:
-    """The fix for a pod that failed ``request``, or else connections.
+    """Return the fix for a pod that failed ``request``, or refused connections if that is None.
 
-    A readiness probe stays: it may notice what the new one wouldn't, such as a freeze.
+    ``serving`` has the port that failed, and the containers behind it. ``patchable`` says which
+    containers are in the workload's template.
     """
     shape = serving.shape
     # In the proxy's container, the probe would mark the path as one that the proxy answers.
@@ -40,6 +46,8 @@ def delay_readiness(
     container = next(containers, Container(name))
     has_both_probes = container.readiness_probe and container.startup_probe
     peers = PEERS_FIRST if may_wait_for_peers(pod) else None
+    # No patch is safe if it would replace a probe, if the probe could keep pods that wait for each
+    # other from starting, or if a webhook adds the container. None is written for gRPC.
     if has_both_probes or peers or patchable.is_injected(name) or (request and request.grpc):
         works = "answers requests" if request else "accepts connections"
         advice = (
@@ -51,6 +59,7 @@ def delay_readiness(
     if container.readiness_probe is None:
         probe = {**handler, "timeoutSeconds": NEW_TIMEOUT} if request else handler
         return with_note(write_container_patch(name, {"readinessProbe": probe}), note)
+    # The readiness probe stays: it may notice what the new one wouldn't, such as a freeze.
     patch = write_container_patch(name, {"startupProbe": {**handler, **_STARTUP_TIMING}})
     return with_note(patch, note, _STARTUP_COST if container.liveness_probe else None)
 
@@ -58,19 +67,17 @@ def delay_readiness(
 def _choose_handler(
     application: Container, serving: Serving, request: Request | None
 ) -> tuple[Settings, str | None]:
-    """Prefer the liveness probe's request, which is known to work for the kubelet."""
+    """Choose what the new probe does, and return that with a note for the owner, if any."""
     if request is None:
         return {"tcpSocket": {"port": serving.port}}, None
-    live = application.liveness_probe.http_get if application.liveness_probe else None
-    is_asked = any(probe.http_get for probe in application.gates)  # and that wasn't enough
-    if (
-        live
-        and serving.shape.proxy
-        and live.absolute_path == request.path
-        and not (is_asked or live.http_headers or live.host)
-    ):
-        scheme = {"scheme": "HTTPS"} if live.scheme == "HTTPS" else {}
-        return {"httpGet": {"path": request.path, "port": live.port, **scheme}}, None
+    # Behind a proxy, prefer the liveness probe's request, which is known to work for the kubelet.
+    liveness = application.liveness_probe.http_get if application.liveness_probe else None
+    if liveness and serving.shape.proxy and liveness.absolute_path == request.path:
+        # If a readiness or startup probe sends a request already, that wasn't enough.
+        is_asked = any(probe.http_get for probe in application.gates)
+        if not (is_asked or liveness.http_headers or liveness.host):
+            scheme = {"scheme": "HTTPS"} if liveness.scheme == "HTTPS" else {}
+            return {"httpGet": {"path": request.path, "port": liveness.port, **scheme}}, None
     handler = repeat_request(request, serving.port, application)
-    front = serving.shape.front
+    front = serving.shape.front  # a proxy container that has the port in the application's place
     return handler, front and f"Container {front} must pass the kubelet's request on."

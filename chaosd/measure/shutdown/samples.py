@@ -1,7 +1,17 @@
-"""Take samples of an evicted pod and its successor. All times are on the boot clock.
+"""Takes the samples that show how an evicted pod stops, and how its replacement starts.
 
-The successor gets the owner's path only once it is Ready, because an earlier request would warm it
-up. If a request then hangs for 2 seconds while the other pods answer, that is ``readyTooEarly``.
+In each round from before the eviction, the sampler has :class:`ShutdownSamples` connect directly to
+the *victim* (the evicted pod) and to its *successor* (the new pod), and passes it each read of
+their Service's endpoints. At the end, ``evaluate`` has these samples judged: did the victim stop
+accepting too soon (``dropsConnections``), or was the successor Ready before it served
+(``readyTooEarly``)? That is stored with the kill.
+
+The successor gets the *owner's path*, which an annotation names, only once it is Ready, because an
+earlier request would warm it up. If a request then hangs for 2 seconds while the other pods answer,
+that is ``readyTooEarly`` too.
+
+*Blind* means that bare connections prove nothing: a mesh's proxy accepts them all, say, or they
+failed even before the kill. Times are on the boot clock.
 """
 
 import math
@@ -52,10 +62,11 @@ class ShutdownSamples:
         self._known_uids = {endpoint.uid for endpoint in service.endpoints}
         self._successor_pod: ServingPod | None = None
         self._start = start
-        self._asked: tuple[str, SimpleQueue[Sample | None]] | None = None  # a UID, and its answer
+        # The UID of the successor that has a request under way, and where its answer will arrive.
+        self._pending_answer: tuple[str, SimpleQueue[Sample | None]] | None = None
         self._timeline = Timeline(sent=math.inf)
         self._has_victim_failed = False  # until then, no round has to search the earlier tries
-        self._diverted: Why | None = None
+        self._why_ended: Why | None = None  # the Service or the consent changed during the check
         # A first try that came late could meet the kill, and pass for a NetworkPolicy.
         self._tries_victim = self._destination.may_connect(self._pod.uid)
         self._tries_victim &= not self._proxied.is_relayed
@@ -66,23 +77,26 @@ class ShutdownSamples:
 
     @property
     def _serving(self) -> Serving:
-        """A request that reaches the application sees through a mesh."""
+        """How the victim serves its Service, as far as these samples can see."""
         serving = self._service.serving
+        # A request that reaches the application sees through a mesh.
         return replace(serving, blind="") if self._proxied.request else serving
 
     @property
     def failed_request(self) -> Request | None:
         """The request that a probe must send to hold the successor back; None for a connection."""
         failures = [tried for tried in self._timeline.successor if tried.error]
+        # If the proxy in front only refused connections, it was the proxy that started late.
         is_front_late = self._serving.shape.front and all(tried.refused for tried in failures)
         return None if is_front_late and not self._service.serving.blind else self.request
 
     @property
     def request(self) -> Request | None:
-        """Without a proxy, only an answer on the owner's own path tells more than a connection."""
+        """The request that the successor gets; None if it only gets connections."""
         if request := self._proxied.request:
             return request
         route = self._service.route
+        # Without a proxy, only an answer on the owner's path tells more than a connection.
         is_useful = route.method is Method.PATH and not self._service.has_given_up
         return route.request if is_useful else None
 
@@ -99,25 +113,26 @@ class ShutdownSamples:
 
     @property
     def _is_successor_serving(self) -> bool:
-        """Whether its successor serves, as far as that can be seen."""
-        return self._timeline.successor_ready is not None and (
-            self.blind or self._timeline.accepted
+        """Whether the successor is Ready and serves, as far as that can be seen."""
+        return self._timeline.successor_ready_at is not None and (
+            self.blind or self._timeline.has_successor_served
         )
 
     @property
     def done(self) -> bool:
-        """Whether there is nothing more to see."""
-        timeline = self._timeline
-        gone = bool(timeline.snapshots) and not timeline.snapshots[-1].has_victim
-        failed = any(tried.error for tried in timeline.victim[-1:])
-        failed_once = failed and not self.blind and not self._has_victim_stopped
-        if self._diverted or not self._serving.service:
+        """Whether there is nothing more to see: the victim is gone, and its successor serves."""
+        if self._why_ended or not self._serving.service:
             return True
-        return gone and (self._is_successor_serving or self._has_no_successor) and not failed_once
-
-    @property
-    def _has_no_successor(self) -> bool:
-        """Whether the workload has recovered without one, as after a rollout or a scale-down."""
+        timeline = self._timeline
+        if not timeline.snapshots or timeline.snapshots[-1].has_victim:
+            return False
+        # It takes a second failure to confirm that the victim has stopped.
+        has_just_failed = any(tried.error for tried in timeline.victim[-1:])
+        if has_just_failed and not self.blind and not self._has_victim_stopped:
+            return False
+        if self._is_successor_serving:
+            return True
+        # The workload may be back without a successor, as after a rollout or a scale-down.
         is_coming = any(
             uid not in self._known_uids and pod.owner == self._pod.owner and not pod.deleting
             for uid, pod in self._destination.pods.items()
@@ -125,34 +140,39 @@ class ShutdownSamples:
         return self._service.done and self._successor_pod is None and not is_coming
 
     def record_kill(self, kill: KillTimes) -> None:
+        """Note when the eviction was sent. The sampler calls this in each round from then on."""
         self._timeline = replace(self._timeline, sent=kill.sent)
         self._proxied.follow(kill, self._timeline)
 
     def connect(self) -> None:
         """Try each pod that there is still something to learn from."""
-        self._diverted = self._destination.diverted
+        self._why_ended = self._destination.diverted
         timeline = self._timeline
         if self._may_try_victim() and (tried := self._try(self._pod)):
             if tried.error:  # the kill may have come while it tried
                 tried = replace(tried, at=self._api.clock.boot())
                 self._has_victim_failed = True
             timeline = replace(timeline, victim=(*timeline.victim, tried))
-        waited_for = None if self._serving.blind or timeline.accepted else self._successor_pod
-        is_allowed = waited_for is not None and self._destination.may_connect(waited_for.uid)
-        if waited_for and is_allowed and (tried := self._try_successor(waited_for)):
+        pod = self._successor_pod
+        is_awaited = not (self._serving.blind or timeline.has_successor_served)
+        is_allowed = pod and is_awaited and self._destination.may_connect(pod.uid)
+        if pod and is_allowed and (tried := self._try_successor(pod)):
             timeline = replace(timeline, successor=(*timeline.successor, tried))
         self._timeline = timeline
 
     def _may_try_victim(self) -> bool:
-        """Once it is gone, any pod may get its address. Only a failure is then confirmed."""
+        """Whether another connection to the victim is useful and permitted."""
         timeline = self._timeline
         if not self._tries_victim or self.blind or self._has_victim_stopped:
             return False
+        # Once the victim is gone, any pod may get its address. So after that, it is tried only to
+        # confirm a failure.
         if any(tried.error for tried in timeline.victim[-1:]):
             return self._destination.is_permitted
         return self._destination.may_connect(self._pod.uid)
 
     def _try_successor(self, pod: ServingPod) -> Sample | None:
+        """Try the successor once. None if there is no result in this round."""
         proxied = self._proxied.request_for(pod)
         request = proxied or self.request
         if request and request.strict:
@@ -165,17 +185,15 @@ class ShutdownSamples:
         return tried
 
     def _request_owners_path(self, pod: ServingPod, request: Request) -> Sample | None:
-        """Return the last request's result, or else send one. It may hang, so it has a thread.
-
-        Nothing is sent before the pod is Ready: that would warm up a server that users find cold.
-        """
-        if self._timeline.successor_ready is None:
+        """Return the last request's result, or else send one. It may hang, so it has a thread."""
+        # A request before the pod is Ready would warm up a server that users find cold.
+        if self._timeline.successor_ready_at is None:
             return None
-        if self._asked and self._asked[0] == pod.uid:
-            answer = self._asked[1]
+        if self._pending_answer and self._pending_answer[0] == pod.uid:
+            answer = self._pending_answer[1]
             if answer.empty():
                 return None
-            self._asked = None
+            self._pending_answer = None
             return answer.get()
         answer = SimpleQueue[Sample | None]()
 
@@ -185,7 +203,7 @@ class ShutdownSamples:
 
         with suppress(RuntimeError):  # no more threads: the gap keeps it from passing
             self._start(ask)
-            self._asked = pod.uid, answer
+            self._pending_answer = pod.uid, answer
         return None
 
     def _try(
@@ -196,7 +214,7 @@ class ShutdownSamples:
         return dial(at, address, port, request, timeout, sockets=self._service.sockets)
 
     def record_snapshot(self, snapshot: EndpointSnapshot, endpoints: Sequence[Endpoint]) -> None:
-        """Find the victim and its successor among the Service's endpoints."""
+        """Record a read of the Service's endpoints, with the victim's and successor's state."""
         staying = {endpoint.uid: endpoint for endpoint in endpoints if not endpoint.is_terminating}
         if (
             self._successor_pod
@@ -222,7 +240,7 @@ class ShutdownSamples:
         self._timeline = replace(self._timeline, snapshots=(*self._timeline.snapshots, snapshot))
 
     def _find_successor(self, endpoints: Iterable[Endpoint]) -> ServingPod | None:
-        """The first new pod of the victim's own controller: others may share its Service."""
+        """Find the first new pod of the victim's own controller: others may share its Service."""
         for endpoint in endpoints:
             if endpoint.uid not in self._known_uids:
                 # Its address is what its kubelet says: others may write EndpointSlices.
@@ -234,12 +252,17 @@ class ShutdownSamples:
         return None
 
     def allow_for_noise(self, *, has_slow_tail: bool) -> None:
-        """Don't hold a single 5xx against a pod, nor a single hang if its service has such ones."""
+        """Excuse a single 5xx of the successor, which a healthy application has too.
+
+        ``has_slow_tail`` says that some requests hang even without a kill. A single hang is then
+        excused too.
+        """
         self._proxied.has_slow_tail = has_slow_tail
         tries = self._timeline.successor
         failures = [tried for tried in tries if tried.error]
-        if len(failures) != 1 or not (lone := failures[0]).may_be_noise:
+        if len(failures) != 1 or not failures[0].may_be_noise:
             return
+        lone = failures[0]
         if has_slow_tail or not lone.has_hung:
             # Without its status, it neither clears nor accuses. The wait for it was no gap.
             unclear = Sample(lone.at + TIMEOUT * lone.has_hung, lone.error)
@@ -248,28 +271,25 @@ class ShutdownSamples:
 
     def evaluate(self, intent: Intent, kill: KillTimes) -> Shown:
         """Evaluate how the victim stopped and its successor started."""
-        successor = [
-            replace(tried, has_hung=False) if self._may_not_be_its_own(tried) else tried
-            for tried in self._timeline.successor
-        ]
+        successor = list(self._timeline.successor)
+        is_relayed = self._proxied.is_relayed
+        for index, tried in enumerate(successor):
+            # A request may have hung in chaosd's own proxy, or for what slowed the old pods too.
+            if tried.has_hung and (is_relayed or self._service.has_slow_controls(tried.at)):
+                successor[index] = replace(tried, has_hung=False)
         timeline = replace(self._timeline, successor=successor).since(kill.known)
         grace = intent.grace_period_seconds
         shown = evaluate_shutdown(self._serving, timeline, intent.desired, grace, self.request)
         shown = self._proxied.correct(shown, timeline, kill, grace)
-        if self._proxied.is_relayed:
+        if is_relayed:
             shown = replace(shown, blind=self._service.serving.blind)
-        why = self._diverted.text if self._diverted else self._destination.unread
+        why = self._why_ended.text if self._why_ended else self._destination.unread
         if why is None or self._serving.blind:
             return shown
+        # The samples were interrupted. That is the reason for each weakness that is still open.
         seen = {weakness.code for weakness in shown.weaknesses} | shown.passed.keys()
         unseen = {code: why for code in (DROPS_CONNECTIONS, READY_TOO_EARLY) if code not in seen}
         return replace(shown, unknown=shown.unknown | unseen)
-
-    def _may_not_be_its_own(self, tried: Sample) -> bool:
-        """Whether a request may have hung in our own proxy, or for what slowed old pods too."""
-        if not tried.has_hung:
-            return False
-        return self._proxied.is_relayed or self._service.has_slow_controls(tried.at)
 
     def describe_gap(self, intent: Intent, kill: KillTimes) -> str | None:
         """Say where its samples could have missed a weakness; None if nowhere."""
@@ -280,21 +300,26 @@ class ShutdownSamples:
         gap = describe_gap(self._serving, timeline, grace)
         if self._proxied.has_missed_stop(timeline, kill) and not self._serving.is_cut_short(grace):
             gap = MISSED_STOP
-        return gap and (self._diverted.text if self._diverted else self._destination.unread or gap)
+        if not gap:
+            return None
+        # Name the cause of the gap, if it is known.
+        return self._why_ended.text if self._why_ended else self._destination.unread or gap
 
     def closed_container(self, grace: float) -> str | None:
-        """The victim's container, if it closed its port well before the end of ``grace``."""
+        """Name the victim's container if it stopped serving well within ``grace`` seconds."""
         timeline = self._timeline
         by = timeline.sent + grace - 1
         if self._service.serving.blind:  # a mesh's proxy may have stopped, and not the container
             return None
         if any(error.at < by for error in self._proxied.calls.proxy_errors):
             return self._serving.shape.application
-        is_closed = not self.blind and timeline.has_refused_by(by)
-        return self._serving.container if is_closed else None
+        if self.blind or timeline.refused_at is None or timeline.refused_at >= by:
+            return None
+        # Only a refusal shows a closed port. Any other failure may be the network's.
+        return self._serving.container if timeline.victim[-1].refused else None
 
     def add_moments(self, moments: Moments, began: float) -> Moments:
-        """Add the moments of the victim and its successor to those of their Service."""
+        """Add the victim's and the successor's times to the kill's timeline."""
         if not self._proxied.is_relayed:
             moments = with_proxy_errors(moments, self._proxied.calls.proxy_errors, began)
         return with_pods(moments, self._timeline, began, is_blind=self.blind)
