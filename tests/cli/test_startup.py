@@ -21,12 +21,12 @@ DAEMON = {"apscheduler", "prometheus_client", "starlette", "structlog", "uvicorn
 UNUSED_CLIENT = {"kubernetes.config", "kubernetes.client.models", "requests", "websocket"}
 OTHER_WORK = {"apprise", "cryptography", "chaosd.notify", "chaosd.risks", "chaosd.sandbox"}
 NEVER = DAEMON | UNUSED_CLIENT | OTHER_WORK | {"pydantic_settings"}
-MEASURING = {"chaosd.measure.sampler", "chaosd.measure.aftermath", "chaosd.measure.client"}
+MEASURING = {"chaosd.measure.sampler", "chaosd.measure.aftermath", "chaosd.measure.client", "h2"}
 PAGE = {"chaosd.daemon.api", "chaosd.daemon.explain", "chaosd.daemon.pages", "jinja2"}
 SCANS = {"chaosd.risks.scan", "chaosd.risks.rules", "chaosd.risks.zones", "chaosd.risks.evidence"}
 MESSAGES = {"chaosd.notify.messenger", "chaosd.notify.notifications", "apprise"}
 OTHER_VICTIMS = {f"chaosd.victims.{kind}.target" for kind in ("node", "etcd", "control_plane")}
-OTHER_LIBRARIES = {"boto3", "cryptography", "h2", "holidays", "pydantic_settings"}
+OTHER_LIBRARIES = {"boto3", "cryptography", "holidays", "pydantic_settings"}
 
 
 def run_python(code: str, *arguments: str, **environ: str) -> str:

@@ -84,7 +84,7 @@ def test_a_server_that_stopped_listening_is_told_to_close_its_connections(
     closed: str | None,
 ) -> None:
     """It got SIGTERM. If it just exited, it would cut requests."""
-    ending = msgspec.structs.replace(at_the_end(137), closed=closed)
+    ending = msgspec.structs.replace(at_the_end(137), closed_container=closed)
     (weakness,) = evaluate_ending(pod(), 30, ending).weaknesses
     assert ("Connection: close" in weakness.remedy) is (closed == "main")
     assert ("ignore SIGTERM" in weakness.said) is (closed != "main")
@@ -92,5 +92,6 @@ def test_a_server_that_stopped_listening_is_told_to_close_its_connections(
 
 def test_a_hook_is_not_cleared_by_time_in_which_the_pod_was_not_read() -> None:
     """A pass would confirm that the hook no longer uses up the grace period."""
-    shown = evaluate_ending(hooked(SLEEPS[1]), 30, msgspec.structs.replace(at_the_end(0), ran=1))
+    ending = msgspec.structs.replace(at_the_end(0), still_running_at=1)
+    shown = evaluate_ending(hooked(SLEEPS[1]), 30, ending)
     assert (shown.weaknesses, shown.passed, [*shown.unknown]) == ((), {}, ["ignoresSigterm"])

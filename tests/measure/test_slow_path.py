@@ -203,7 +203,7 @@ def request(sent: float, ended: float, status: int | None = 200, **more: Any) ->
 def test_what_was_not_in_flight_at_the_stop_proves_nothing(
     requests: list[SlowRequest], stopping: float | None
 ) -> None:
-    shown = evaluate_requests(requests, Stop(30, sent=0), stopping)
+    shown = evaluate_requests(requests, Stop(30, sent_at=0), stopping)
     assert ([*shown.unknown], shown.passed, shown.weaknesses) == ([CUTS_REQUESTS], {}, ())
 
 
