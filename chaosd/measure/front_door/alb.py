@@ -1,6 +1,12 @@
-"""What the annotations of the AWS Load Balancer Controller do to an Ingress's backend. Pure.
+"""Parses the annotations by which the AWS Load Balancer Controller changes an Ingress's rules.
 
-Each applies to the backend that its key names. See "Ingress annotations" in that controller's docs.
+chaosd sends test requests through an Ingress only if it knows which Service gets them. With AWS's
+Application Load Balancer (ALB), the Ingress's spec doesn't tell: ``conditions.NAME`` changes which
+requests the rules with the backend NAME get, and ``actions.NAME`` replaces that backend, for
+example with a redirect. Both hold JSON. See "Ingress annotations" in that controller's docs.
+
+The code that turns an Ingress into rules calls this for each path. Tenants write the annotations,
+so one that can't be understood raises no error, and counts as able to do anything. No I/O here.
 """
 
 import re
@@ -16,13 +22,14 @@ ACTIONS = "alb.ingress.kubernetes.io/actions."
 USE_ANNOTATION = "use-annotation"
 """As a backend's port, it says that the backend is an action, and no Service."""
 _MAX_LENGTH = 4096
-"""Of one annotation. A rule of an ALB takes only five values and five target groups."""
+"""Characters of one annotation. A rule of an ALB takes only five values and five target groups."""
 _NARROWING = ("http-header", "http-request-method", "query-string", "source-ip")
+"""The conditions with which a rule gets only some of the requests for its hosts and path."""
 _WILDCARD = re.compile(r"[*?]")
 
 
 class _Json(Struct, frozen=True, rename=lambda name: name.replace("_", "")):
-    """The controller ignores the case of keys, so the text is decoded in lower case."""
+    """A part of an annotation. The controller ignores the case of keys, so all are lower case."""
 
 
 class _Hosts(_Json, frozen=True, forbid_unknown_fields=True):
@@ -51,35 +58,38 @@ class _Action(_Json, frozen=True):
 
 
 class Conditions(Struct, frozen=True):
-    """A rule also gets the requests for ``hosts``. With ``is_narrowed``, it gets only some."""
+    """How a ``conditions`` annotation changes which requests a rule gets."""
 
     hosts: tuple[str, ...] = ()
+    """The rule also gets the requests for these hosts, which may have wildcards."""
     is_narrowed: bool = False
+    """Whether it also matches by header, method, query or source IP."""
     adds_paths: bool = False
     is_unknown: bool = False
-    """It may get requests for any host and path."""
+    """Whether the annotation wasn't understood, so that the rule may get any host and path."""
 
     @property
     def is_plain(self) -> bool:
-        """Whether they do no more than add host names."""
+        """Whether the conditions do no more than add host names."""
         return not (self.is_narrowed or self.adds_paths or self.is_unknown)
 
 
 class Action(Struct, frozen=True):
-    """It forwards to ``targets``, each a Service and its port. One outside the cluster is empty."""
+    """What an ``actions`` annotation does. For any other action, both fields stay empty."""
 
     targets: tuple[tuple[str, str], ...] = ()
+    """Each Service and port that it forwards to. A target outside the cluster has empty names."""
     only_redirects_to_https: bool = False
 
 
 def parse_conditions(annotations: Mapping[str, str], backend: str) -> Conditions:
-    """The conditions of the rules that name this backend."""
+    """Return the conditions that an Ingress's annotations add to the rules with this backend."""
     conditions = _decode(annotations.get(CONDITIONS + backend, "[]"), list[_Condition])
     if conditions is None:
         return Conditions(is_unknown=True)
-    fields = {each.field for each in conditions}
-    of_hosts = (each for each in conditions if each.field == "host-header")
-    hosts = tuple(host for each in of_hosts for host in each.host_header_config.values)
+    fields = {condition.field for condition in conditions}
+    by_host = (condition for condition in conditions if condition.field == "host-header")
+    hosts = tuple(host for condition in by_host for host in condition.host_header_config.values)
     is_known = fields <= {"host-header", "path-pattern", *_NARROWING}
     if not is_known or not all(is_host_name(_WILDCARD.sub("x", host)) for host in hosts):
         return Conditions(is_unknown=True)
@@ -91,17 +101,20 @@ def may_match_host(pattern: str, host: str) -> bool:
 
     A tenant's pattern is never run. Only its plain beginning and end are compared.
     """
-    first, *others = _WILDCARD.split(pattern)
-    return host.startswith(first) and host.endswith(others[-1]) if others else host == pattern
+    parts = _WILDCARD.split(pattern)
+    if len(parts) == 1:
+        return host == pattern
+    return host.startswith(parts[0]) and host.endswith(parts[-1])
 
 
 def parse_action(annotations: Mapping[str, str], backend: str) -> Action:
-    """The action that a backend with the port ``use-annotation`` stands for."""
+    """Return the action that a backend with the port ``use-annotation`` stands for."""
     action = _decode(annotations.get(ACTIONS + backend, ""), _Action)
     if action and action.type == "forward":
         groups = (group for group in action.forward_config.target_groups if group.weight != 0)
         return Action(tuple((group.service_name, str(group.service_port)) for group in groups))
     if action and action.type == "redirect":
+        # The status code doesn't change where a redirect leads.
         changes = (action.redirect_config or {}).items()
         target = {key: value for key, value in changes if key != "statuscode"}
         return Action(only_redirects_to_https=target == {"protocol": "https", "port": "443"})
@@ -109,6 +122,7 @@ def parse_action(annotations: Mapping[str, str], backend: str) -> Action:
 
 
 def _decode[T](text: str, shape: type[T]) -> T | None:
+    """Decode an annotation in lower case; None if it is too long, or doesn't fit ``shape``."""
     if len(text) > _MAX_LENGTH:
         return None
     try:

@@ -1,4 +1,10 @@
-"""Lists the Ingresses and HTTPRoutes of a namespace, or of the cluster."""
+"""Lists routes (Ingresses and HTTPRoutes), and finds the ports of Services that they lead to.
+
+The test of a workload's load balancer reads all routes with :func:`list_routes`. The other
+functions only give hints, such as which port of a Service gets users' requests and so should get
+chaosd's test requests too. Reading routes is an optional permission, so a failed read costs such a
+hint, and raises no error.
+"""
 
 from collections.abc import Collection, Iterator
 from contextlib import suppress
@@ -14,7 +20,7 @@ from chaosd.measure.front_door.rules import Match, Rule, rules_of
 from chaosd.measure.service.routed import RoutedPort
 
 MAX_RULES = 5_000
-"""In one namespace. They are read every few seconds."""
+"""How many rules (paths) of one namespace are read at most. They are read every few seconds."""
 PER_PAGE = 100
 _MAX_ROUTED_PORTS = 200
 _PROTOCOL_KEYS = ("backend-protocol", "backend-protocol-version", "server-proto")
@@ -22,7 +28,7 @@ _PROTOCOL_KEYS = ("backend-protocol", "backend-protocol-version", "server-proto"
 
 
 def list_routes(api: Api, namespace: str | None) -> Iterator[Ingress | HttpRoute]:
-    """Yield the routes, page by page. Raises CallFailed."""
+    """Yield the routes of a namespace, or of all with None, page by page. Raises CallFailed."""
     for ingresses in api.pages(INGRESSES, namespace, Ingress, limit=PER_PAGE):
         yield from ingresses
     try:
@@ -40,33 +46,40 @@ def has_route(api: Api, namespace: str, services: Collection[str]) -> bool:
 
 
 def read_routed_ports(api: Api, namespace: str, services: Collection[str]) -> list[RoutedPort]:
-    """List the first rules that lead to these Services, as far as routes can be read."""
+    """List the Service, port, path and protocol of the first rules that lead to these Services."""
     return list(islice(_routed_ports(api, namespace, services), _MAX_ROUTED_PORTS))
 
 
 def _routed_ports(api: Api, namespace: str, services: Collection[str]) -> Iterator[RoutedPort]:
-    def with_protocols() -> Iterator[tuple[Rule, str | None]]:
+    """Yield an entry for each rule that leads to one of ``services``, until a read fails."""
+
+    def rules_with_protocols() -> Iterator[tuple[Rule, str | None]]:
         for source in list_routes(api, namespace):
             protocol = _backend_protocol(source)
-            yield from ((rule, protocol) for rule in rules_of(source))
+            for rule in rules_of(source):
+                yield rule, protocol
 
     with suppress(CallFailed):  # the permission is optional
-        for rule, protocol in islice(with_protocols(), MAX_RULES):
+        for rule, protocol in islice(rules_with_protocols(), MAX_RULES):
             for backend in rule.backends:
                 if backend.namespace == namespace and backend.service in services:
                     yield RoutedPort(backend.service, backend.port, _plain_path(rule), protocol)
 
 
 def _plain_path(rule: Rule) -> str | None:
+    """Return a rule's path if it reaches the Service as written, and can be quoted in a result."""
     is_plain = rule.match is not Match.UNCLEAR and rule.doubt is None
     return rule.path if is_plain and quotable_path(rule.path) == rule.path else None
 
 
 def _backend_protocol(source: Ingress | HttpRoute) -> str | None:
+    """Return what a route's proxy speaks to pods: "http", "https", "grpc", or None if unclear."""
     settings = {key.rpartition("/")[2]: value.lower() for key, value in source.annotations.items()}
+    # The proxy only passes encrypted bytes on, which may be any protocol.
     if settings.get("ssl-passthrough") == "true":
         return None
     named = {settings[key] for key in _PROTOCOL_KEYS if key in settings} - {"http", "http1"}
     if not named:
         return "http"
+    # Any other protocol, or annotations that disagree, leave it unclear.
     return named.pop() if named in ({"https"}, {"grpc"}) else None

@@ -1,9 +1,18 @@
-"""Ingresses, HTTPRoutes, Gateways and LoadBalancer Services, with the fields that are read."""
+"""The Kubernetes objects that lead outside traffic to a Service, as the API server returns them.
+
+These are Ingresses, LoadBalancer Services, and Gateway API's HTTPRoutes and Gateways. chaosd reads
+them to find the load balancer in front of a workload, and sends test requests through it while it
+evicts a pod. Nothing is decided here. Each class mirrors a part of an object, with only the fields
+that chaosd reads, under Kubernetes' names in snake case. An object's parts come before it.
+"""
 
 from chaosd.k8s.meta import Object, Record
 from chaosd.measure.service.services import Service, ServiceSpec
 
 GATEWAY_GROUP = "gateway.networking.k8s.io"
+
+
+# Ingress and its parts. The status has the balancer's addresses, and the spec has the rules.
 
 
 class BalancerAddress(Record, frozen=True):
@@ -20,6 +29,8 @@ class IngressStatus(Record, frozen=True):
 
 
 class BackendPort(Record, frozen=True):
+    """A port of a Service, by either its name or its number."""
+
     name: str = ""
     number: int = 0
 
@@ -36,6 +47,7 @@ class IngressBackend(Record, frozen=True):
 class IngressPath(Record, frozen=True):
     path: str = ""
     path_type: str = ""
+    """``Exact``, ``Prefix`` or ``ImplementationSpecific``."""
     backend: IngressBackend = IngressBackend()
 
 
@@ -55,6 +67,7 @@ class IngressTls(Record, frozen=True):
 class IngressSpec(Record, frozen=True):
     ingress_class_name: str = ""
     default_backend: IngressBackend | None = None
+    """Gets the requests that no rule matches."""
     tls: tuple[IngressTls, ...] | None = None
     rules: tuple[IngressRule, ...] | None = None
 
@@ -64,6 +77,9 @@ class Ingress(Object, frozen=True):
 
     spec: IngressSpec = IngressSpec()
     status: IngressStatus = IngressStatus()
+
+
+# The Service of the type LoadBalancer.
 
 
 class BalancedSpec(ServiceSpec, frozen=True):
@@ -76,7 +92,15 @@ class BalancedService(Service, frozen=True):
     spec: BalancedSpec = BalancedSpec()
 
 
+# HTTPRoute and its parts. It attaches to Gateways, its parents, and maps requests to Services.
+
+
 class ParentRef(Record, frozen=True):
+    """The Gateway that a route attaches to. A mesh's route names a Service instead.
+
+    An empty ``namespace`` is the route's. ``section_name`` and ``port`` choose listeners, if set.
+    """
+
     name: str = ""
     namespace: str = ""
     group: str = GATEWAY_GROUP
@@ -86,10 +110,14 @@ class ParentRef(Record, frozen=True):
 
 
 class RouteFilter(Record, frozen=True):
+    """A step that changes a request or its answer, such as ``URLRewrite``."""
+
     type: str = ""
 
 
 class BackendRef(Record, frozen=True):
+    """Where a rule sends requests. With a ``weight`` of 0, this backend gets none."""
+
     name: str = ""
     namespace: str = ""
     group: str = ""
@@ -105,6 +133,8 @@ class PathMatch(Record, frozen=True):
 
 
 class RouteMatch(Record, frozen=True):
+    """Which requests a rule gets. Of headers and query, chaosd only reads whether any are named."""
+
     path: PathMatch = PathMatch()
     method: str = "GET"
     headers: tuple[Record, ...] | None = None
@@ -116,6 +146,7 @@ class RouteRule(Record, frozen=True):
     filters: tuple[RouteFilter, ...] | None = None
     backend_refs: tuple[BackendRef, ...] | None = None
     session_persistence: Record | None = None
+    """Set for sticky sessions. Its contents aren't read."""
 
 
 class RouteSpec(Record, frozen=True):
@@ -131,6 +162,8 @@ class RouteCondition(Record, frozen=True):
 
 
 class ParentStatus(Record, frozen=True):
+    """What one Gateway's controller says about the route, such as whether it is ``Accepted``."""
+
     parent_ref: ParentRef = ParentRef()
     conditions: tuple[RouteCondition, ...] | None = None
 
@@ -146,7 +179,12 @@ class HttpRoute(Object, frozen=True):
     status: RouteStatus = RouteStatus()
 
 
+# Gateway and its parts. The status has the balancer's addresses, and listeners have the ports.
+
+
 class Listener(Record, frozen=True):
+    """One port of a Gateway. Without a ``hostname``, it accepts all hosts."""
+
     name: str = ""
     hostname: str = ""
     port: int = 0

@@ -1,6 +1,13 @@
-"""The rules of Ingresses and HTTPRoutes in one form, and which of them get a request. Pure.
+"""Turns Ingresses and HTTPRoutes into one form, the :class:`Rule`, and matches paths against it.
 
-Objects can rule a route out, but can't prove it: each controller has its own order.
+chaosd sends test requests through the load balancer in front of a workload while it evicts a pod.
+It first has to know which rule gets such a request, and whether that rule passes it to the
+workload's Service unchanged. So a rule has a *doubt* if anything, such as a rewrite, a canary or
+sticky sessions, may send requests elsewhere. chaosd doesn't call a rule with a doubt.
+
+Each controller orders and matches rules in its own way, so objects can rule a route out, but can't
+prove it. That is why there are two tests: ``matches`` for the rule that chaosd wants to call, and
+the wider ``may_match`` for rules that might take the request from it. Nothing here does I/O.
 """
 
 import math
@@ -31,14 +38,14 @@ _REROUTES = re.compile(
 )
 """Parts of the names of annotations that can send a request elsewhere."""
 _SWITCHES = ("/use-regex", "/canary", "/strip-path", "/cookie-based-affinity")
-"""Those of them that "false" turns off. To others, it is a name or a key."""
+"""The rerouting annotations that the value "false" turns off. To others, it is a name or a key."""
 _ORDERING = (
     "alb.ingress.kubernetes.io/group.name",
     "traefik.ingress.kubernetes.io/router.priority",
 )
 """With these annotations, any rule can come before any other."""
 _AS_PATTERNS = ("use-regex", "rewrite-target", "router.pathmatcher")
-"""With these, a path of any type is a regular expression."""
+"""With these annotations, a path of any type is a regular expression."""
 _EVERYTHING = ("", "/", "/*")
 """Whatever its type, whoever writes such a path means all paths, and would have noticed if not."""
 _HARMLESS_FILTERS = ("RequestHeaderModifier", "ResponseHeaderModifier", "CORS")
@@ -48,9 +55,12 @@ _REGEX_SIGN = re.compile(r"[^\w/~-]")
 
 
 class Match(Enum):
+    """How a rule compares its path with a request's."""
+
     EXACT = auto()
     PREFIX = auto()
     UNCLEAR = auto()
+    """It depends on the controller, and the path may be a regular expression."""
 
 
 _MATCHES = {"Exact": Match.EXACT, "Prefix": Match.PREFIX, "PathPrefix": Match.PREFIX}
@@ -65,7 +75,7 @@ class Backend(NamedTuple):
 
 
 class Rule(Struct, frozen=True):
-    """One path of a ``source``. ``doubt`` says why its requests may not reach its backend."""
+    """One path of an Ingress or an HTTPRoute, its ``source``, and the backends that it leads to."""
 
     source: Ingress | HttpRoute
     hosts: tuple[str, ...]
@@ -73,13 +83,16 @@ class Rule(Struct, frozen=True):
     match: Match
     backends: tuple[Backend, ...]
     doubt: str | None = None
+    """Why requests may not reach the backend. It follows the route's name: "has sticky sessions".
+    """
     reorders: bool = False
+    """Whether an annotation can put this rule before or after any other, whatever their paths."""
     is_narrowed: bool = False
     """Whether an HTTPRoute also matches by header, query or method."""
     added_hosts: tuple[str, ...] = ()
-    """More hosts, which an annotation gives it. They come in no known order."""
+    """More hosts, from an annotation for AWS's load balancer (ALB). They come in no known order."""
     lacks_host: bool = False
-    """Whether an Ingress's rule has only those. Other controllers than the ALB's ignore them."""
+    """Whether the Ingress's rule itself names no host. Only an ALB heeds ``added_hosts``."""
 
     @property
     def kind(self) -> str:
@@ -87,33 +100,43 @@ class Rule(Struct, frozen=True):
 
     @property
     def route(self) -> str:
+        """The name of its route in results, such as "Ingress web"."""
         return f"{self.kind} {self.source.name}"
 
     @property
     def precedence(self) -> float:
-        """Of two rules that match, the higher one should get the request."""
+        """The rule's rank. Of two rules that match, the higher one should get the request."""
+        # The longer prefix wins, and an exact path beats any prefix. A regular expression might
+        # too.
         is_pattern = self.match is Match.UNCLEAR and _REGEX_SIGN.search(self.path)
         return math.inf if self.match is Match.EXACT or is_pattern else len(self.path.rstrip("/"))
 
     def matches(self, path: str) -> bool:
-        """Whether it matches a path without a query, by the rules of Kubernetes."""
+        """Whether the rule matches ``path``, which has no query, as Kubernetes specifies it."""
         if self.match is Match.PREFIX:
+            # A prefix matches whole segments: /shop matches /shop/cart, but not /shopping.
             return f"{path}/".startswith(f"{self.path.rstrip('/')}/")
         return self.match is Match.EXACT and path == self.path
 
     def may_match(self, path: str) -> bool:
-        """Whether any controller may match it. Some compare prefixes by letter, and ignore case."""
-        own = self.path.lower()
+        """Whether any controller might match ``path`` with this rule."""
+        # Some controllers ignore case, and compare prefixes by letter instead of by segment.
+        own_path = self.path.lower()
         if self.match is Match.EXACT:
-            return path.lower().rstrip("/") == own.rstrip("/")
+            return path.lower().rstrip("/") == own_path.rstrip("/")
         if self.match is Match.UNCLEAR:
-            return _may_match_pattern(own, path.lower())
-        return path.lower().startswith(own.rstrip("/"))
+            return _may_match_pattern(own_path, path.lower())
+        return path.lower().startswith(own_path.rstrip("/"))
 
 
 def _may_match_pattern(pattern: str, path: str) -> bool:
-    """A tenant's expression is never run. Only its plain beginning is compared."""
+    """Whether a regular expression might match ``path``.
+
+    A tenant's expression is never run. Only its plain beginning is compared, where "." is any
+    letter.
+    """
     beginning = re.split(r"[^\w/~.-]", pattern, maxsplit=1)[0]
+    # An alternative can begin in any way. The common "(/|$)" only ends a segment.
     if "|" in pattern.replace("(/|$)", ""):
         return True
     if beginning != pattern:
@@ -124,18 +147,20 @@ def _may_match_pattern(pattern: str, path: str) -> bool:
 
 
 def class_of(ingress: Ingress) -> str:
-    """Controllers prefer the old annotation."""
+    """Return an Ingress's class. Controllers prefer the old annotation to ``ingressClassName``."""
     annotated = ingress.annotations.get("kubernetes.io/ingress.class")
     return annotated or ingress.spec.ingress_class_name or NO_CLASS
 
 
 def addresses_of(ingress: Ingress) -> tuple[str, ...]:
+    """Return the IPs or host names of the balancer, as the Ingress's status has them."""
     addresses = ingress.status.load_balancer.ingress or ()
     return tuple(filter(None, (each.ip or each.hostname.lower() for each in addresses)))
 
 
 def parents_of(route: HttpRoute) -> list[ParentRef]:
-    """Its parents, each with its namespace. A Service as a parent is a mesh's, and no way in."""
+    """Return what an HTTPRoute attaches to, with each parent's namespace filled in."""
+    # A Service as a parent is a mesh's, and no way into the cluster.
     parents = (each for each in route.spec.parent_refs or () if each.kind != "Service")
     return [replace(each, namespace=each.namespace or route.namespace) for each in parents]
 
@@ -145,12 +170,18 @@ def is_gateway(parent: ParentRef) -> bool:
 
 
 def rules_of(source: Ingress | HttpRoute) -> Iterator[Rule]:
+    """Yield the rules of an Ingress or an HTTPRoute."""
     if isinstance(source, HttpRoute):
-        return _of_route(source)
-    return (rule for written in _of_ingress(source) for rule in _with_alb_annotations(written))
+        yield from _rules_of_http_route(source)
+    else:
+        for rule in _rules_of_ingress(source):
+            yield from _with_alb_annotations(rule)
 
 
-def _of_ingress(ingress: Ingress) -> Iterator[Rule]:
+def _rules_of_ingress(ingress: Ingress) -> Iterator[Rule]:
+    """Yield a rule for each path of an Ingress, and one for its default backend."""
+    # The annotations that are in effect, each with its name without the controller's prefix. An
+    # ALB's conditions and actions apply to one backend only, and are read later.
     names = {
         key: key.rpartition("/")[2].lower()
         for key, value in ingress.annotations.items()
@@ -169,22 +200,27 @@ def _of_ingress(ingress: Ingress) -> Iterator[Rule]:
 
     for rule in ingress.spec.rules or ():
         hosts = (rule.host,) if rule.host else ()
+        # A snippet of nginx configuration can send any path of this host anywhere.
         if can_add_paths:
             yield Rule(ingress, hosts, ".*", Match.UNCLEAR, backends(IngressBackend()), doubt)
         for path in rule.http.paths or ():
-            text = path.path
+            path_text = path.path
             match = Match.UNCLEAR if has_patterns else _MATCHES.get(path.path_type, Match.UNCLEAR)
-            if match is Match.UNCLEAR and text in _EVERYTHING:
-                text, match = "/", Match.PREFIX
-            yield Rule(ingress, hosts, text, match, backends(path.backend), doubt, reorders)
+            if match is Match.UNCLEAR and path_text in _EVERYTHING:
+                path_text, match = "/", Match.PREFIX
+            yield Rule(ingress, hosts, path_text, match, backends(path.backend), doubt, reorders)
     if default := ingress.spec.default_backend:
         yield Rule(ingress, (), "/", Match.PREFIX, backends(default), doubt)
 
 
 def _with_alb_annotations(rule: Rule) -> Iterator[Rule]:
-    """The rules that an ALB makes of one path of an Ingress."""
+    """Yield the rules that AWS's load balancer (ALB) makes of one path of an Ingress.
+
+    Without such annotations, that is one rule with the same hosts, path and backend.
+    """
     annotations = rule.source.annotations
     namespace, name, port = rule.backends[0]
+    # The backend may be no Service, but the name of an action in an annotation.
     action = alb.parse_action(annotations, name) if port == alb.USE_ANNOTATION else alb.Action()
     if action.only_redirects_to_https:  # port 443 doesn't have this rule
         return
@@ -200,12 +236,15 @@ def _with_alb_annotations(rule: Rule) -> Iterator[Rule]:
     hosts = rule.hosts or conditions.hosts
     rule = replace(rule, hosts=hosts, added_hosts=conditions.hosts, lacks_host=not rule.hosts)
     yield rule
+    # The rule gets more paths than its own. Assume that it gets all, and with conditions that can't
+    # be read, all hosts too.
     if conditions.adds_paths or conditions.is_unknown:
         any_path = replace(rule, path=".*", match=Match.UNCLEAR)
         yield replace(any_path, added_hosts=(_ANY_HOST,)) if conditions.is_unknown else any_path
 
 
-def _of_route(route: HttpRoute) -> Iterator[Rule]:
+def _rules_of_http_route(route: HttpRoute) -> Iterator[Rule]:
+    """Yield a rule for each match of an HTTPRoute; none if only a mesh uses the route."""
     if not parents_of(route):
         return
     for rule in route.spec.rules or ():
@@ -215,6 +254,7 @@ def _of_route(route: HttpRoute) -> Iterator[Rule]:
             if (ref.group, ref.kind) == ("", "Service") and ref.weight
         )
         rerouting = _why_rerouted(rule)
+        # A rule without matches gets all requests.
         for match in rule.matches or (RouteMatch(),):
             is_narrowed = bool(match.headers or match.query_params or match.method != "GET")
             doubt = "also matches by header, query or method" if is_narrowed else rerouting
@@ -224,6 +264,7 @@ def _of_route(route: HttpRoute) -> Iterator[Rule]:
 
 
 def _why_rerouted(rule: RouteRule) -> str | None:
+    """Say why an HTTPRoute's rule may not pass requests, unchanged, to any pod of one backend."""
     backends = [ref for ref in rule.backend_refs or () if ref.weight]
     if len(backends) != 1:
         return _SPLITS
