@@ -1,4 +1,9 @@
-"""What a cut shows: how a pod does without a dependency, and whether it recovers.
+"""Measures a cut, in which chaosd drops a pod's packets to one dependency, such as its database.
 
-Read ``sampler`` first. It reads the pod and sends ``requests``, and ``check`` evaluates both.
+The pod may fail meanwhile. But it shouldn't let requests hang while it is Ready, its liveness probe
+shouldn't restart it, and it must work again soon after the cut.
+
+- :mod:`chaosd.measure.cut.sampler` reads the pod's state every second. Read it first.
+- :mod:`chaosd.measure.cut.requests` sends test requests to the pod.
+- :mod:`chaosd.measure.cut.recovery` judges both.
 """

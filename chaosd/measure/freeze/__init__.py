@@ -1,5 +1,10 @@
-"""What a freeze shows: for how long callers were sent to a pod that hangs.
+"""Measures a freeze: for how long a Service went on sending requests to a pod that hangs.
 
-Read ``check`` first. ``sampler`` and ``samples`` adapt the Service check to a freeze, and
-``readiness`` suggests a probe that would notice sooner.
+In a freeze, chaosd stops the processes of one container for a while. The container stays up and
+still accepts connections, so only a readiness probe that needs an answer takes its pod out of the
+Service. The policy's *tolerance* says for how many seconds requests may fail until then.
+
+- :mod:`chaosd.measure.freeze.sampler` sends test requests, and reads the Service's endpoints.
+- :mod:`chaosd.measure.freeze.check` judges them. Read it first.
+- :mod:`chaosd.measure.freeze.readiness` suggests a probe that would notice sooner.
 """
