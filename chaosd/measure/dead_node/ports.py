@@ -1,8 +1,11 @@
-"""Open each connection from a source port that no recent one to the same address has used.
+"""Opens each test connection from a source port that no recent one to the same address has used.
 
-A connection that got no answer stays in conntrack for 120 s. A new one from the same port goes to
-the dead pod again, even after kube-proxy has removed that. Linux reuses ports so soon that this
-failed two of three healthy workloads.
+chaosd connects to Services ten times a second while it reboots or terminates a node. A connection
+to a dead pod gets no answer, and stays in the kernel's connection tracking (conntrack) for 120 s. A
+new one from the same port goes to the dead pod again, even after kube-proxy has removed that pod.
+Linux reuses ports so soon that this failed two of three healthy workloads.
+
+So the sampler of a dead node uses :class:`FreshPorts` in place of the usual sockets.
 """
 
 import errno
@@ -20,14 +23,15 @@ _PORTS = range(10_000, 30_000)
 _PORTS_PER_SECOND = 50
 """The first port moves on faster than a Service is tried, so a later kill begins on unused ones."""
 _MAX_BINDS = 5
-_TAKEN = (errno.EADDRINUSE, errno.EADDRNOTAVAIL)
+_PORT_IS_TAKEN = (errno.EADDRINUSE, errno.EADDRNOTAVAIL)
 
 
 class FreshPorts(Sockets):
-    """The connections of one kill. Any thread may open one."""
+    """Opens the connections of one kill, taking the source ports in turn. Any thread may call."""
 
     def __init__(self) -> None:
-        self._first = int(time.monotonic() * _PORTS_PER_SECOND)
+        self._first_turn = int(time.monotonic() * _PORTS_PER_SECOND)
+        # A counter for each destination, since conntrack tells connections apart by that too.
         self._turns: dict[tuple[str, int], Iterator[int]] = {}
         self._lock = Lock()
 
@@ -35,14 +39,11 @@ class FreshPorts(Sockets):
     def connect(self, address: str, port: int, timeout: float) -> socket.socket:
         """Open a TCP connection. Raises OSError, with EADDRNOTAVAIL if no port is free."""
         for _ in range(_MAX_BINDS):
+            with self._lock:
+                turn = next(self._turns.setdefault((address, port), count(self._first_turn)))
             try:
-                return self._open(address, port, timeout, self._next_port(address, port))
+                return self._open(address, port, timeout, _PORTS[turn % len(_PORTS)])
             except OSError as error:
-                if error.errno not in _TAKEN:
+                if error.errno not in _PORT_IS_TAKEN:
                     raise
         raise OSError(errno.EADDRNOTAVAIL, "no source port is free")
-
-    def _next_port(self, address: str, port: int) -> int:
-        with self._lock:
-            turn = next(self._turns.setdefault((address, port), count(self._first)))
-        return _PORTS[turn % len(_PORTS)]

@@ -1,4 +1,11 @@
-"""Say beforehand what the test reads of the Kubernetes API can show."""
+"""Tells users beforehand whether chaosd can test the Kubernetes API during control plane kills.
+
+While chaosd kills a member of the cluster's own etcd, or an API server, it sends test reads to each
+API server, and a long stall fails the kill. That only works if chaosd's pod can reach each server.
+:func:`describe_api_readiness` checks this for ``chaosd check --cluster``. :func:`imagine_best_case`
+makes up a flawless result, from which chaosd explains what such a kill could prove at best. Nothing
+is killed here.
+"""
 
 from collections.abc import Iterable, Iterator
 
@@ -35,19 +42,22 @@ def describe_api_readiness(
     etcd: Iterable[ClusterHealth],
     reader: ApiReader | None,
 ) -> list[str]:
-    """Say which kills the Kubernetes API judges, and whether each server can be read.
+    """Return lines that say which kills get test reads, and whether each server answers one.
 
-    Without a ``reader``, this process is outside the cluster, and calls no endpoint.
+    There are none if no policy has such kills. ``etcd`` has the declared clusters. Without a
+    ``reader``, this process is outside the cluster, and calls no server directly.
     """
     policies = configuration.policies
-    named = {name for policy in policies for name in policy.clusters}
-    clusters = [health for health in etcd if health.cluster in named and health.members]
-    crashes = (policy for policy in policies if policy.target is TargetKind.CONTROL_PLANE)
-    crashes_server = any(API_SERVER in policy.components for policy in crashes)
+    targeted = {name for policy in policies for name in policy.clusters}
+    clusters = [health for health in etcd if health.cluster in targeted and health.members]
+    of_control_plane = (policy for policy in policies if policy.target is TargetKind.CONTROL_PLANE)
+    crashes_server = any(API_SERVER in policy.components for policy in of_control_plane)
     if not (clusters or crashes_server):
         return []
     try:
         plane = read_control_plane(reads)
+        # An etcd counts only if the API servers store in it what chaosd reads: Leases or
+        # Namespaces.
         resources = {health.cluster: choose_resource(plane, health) for health in clusters}
         judged = [f"{ETCD}/{name}" for name, resource in resources.items() if resource]
         if crashes_server and plane.of(API_SERVER):
@@ -63,6 +73,7 @@ def describe_api_readiness(
 
 
 def _describe_servers(planned: ApiReads, reader: ApiReader | None) -> Iterator[str]:
+    """Send one test read to each server, if that is possible, and yield lines with the outcome."""
     if planned.why:
         yield f"WARNING: they would be NOT MEASURED, because {planned.why}."
     elif reader is None:

@@ -1,9 +1,14 @@
-"""Reads from every API server during a kill, and stores the result.
+"""Sends test reads to every API server while chaosd kills one of them, or a member of their etcd.
+
+The reads find *stalls*, times in which a server answers none. The code that kills calls
+:meth:`ApiMeter.prepare` to plan the reads, and stores that plan in the *intent*, the kill's record
+in chaosd's ledger (a ConfigMap). :meth:`ApiMeter.begin` then reads from each server four times a
+second, until shortly after the *verdict*, which says whether the victim came back. It adds the
+figures to the intent, where they are judged later.
 
 A long stall costs chaosd its own Lease, and another replica may lead afterwards. So nothing here
-asks who leads: the process that sent the kill takes the samples, and stores them when it can.
-
-Such a stall doesn't fail chaosd's liveness probe. If the process dies all the same, the kill is not
+asks who leads: the process that sent the kill takes the samples, and stores them when it can. Such
+a stall doesn't fail chaosd's liveness probe. If the process dies all the same, the kill is not
 measured.
 """
 
@@ -26,20 +31,20 @@ from chaosd.ledger.store import LedgerUnusable
 from chaosd.measure.client.dial import Start
 from chaosd.measure.kubernetes_api.reader import TIMEOUT, ApiReader
 from chaosd.measure.kubernetes_api.servers import plan_reads
-from chaosd.measure.kubernetes_api.stalls import Answer, Read, sum_up
+from chaosd.measure.kubernetes_api.stalls import Answer, Read, sum_up_reads
 from chaosd.victims.etcd.clusters import EtcdClusters
 
-_INTERVAL = 0.25
+_READ_EVERY_SECONDS = 0.25
 _MIN_TAIL = 3.0
 """Seconds of reads after the verdict. A member that rejoins can cause another election."""
 _MAX_TAIL = _MIN_TAIL + STALL_LIMIT + 2 * TIMEOUT
-"""The same while a server is silent: long enough for its stall to pass the limit."""
+"""Seconds of reads after the verdict while a server is silent, so its stall can pass the limit."""
 _MAX_QUIET = 1.0
 """A server counts as silent if it has answered no read of the last so many seconds."""
 _MAX_LONE_STALL = 60.0
 """For so many seconds, one silent server can explain a silent kubelet. By then its node is marked
 as not Ready, and a victim that stays down must be reported."""
-_STORE_EVERY = 2.0
+_STORE_RETRY_SECONDS = 2.0
 
 
 class ApiMeter:
@@ -60,80 +65,95 @@ class ApiMeter:
         self._new_reader = new_reader
         self._start = start
         self._sleep = sleep
-        self._running: set[str] = set()
+        self._running_intent_ids: set[str] = set()
         self.stalled_until: datetime | None = None
-        """The last time at which the API had been silent for as long as a read may take."""
+        """The last time at which the API had been silent for as long as a read may take. Kubelets
+        can't report during a stall, so the code that kills gives them more time after it."""
 
     def prepare(self, workload: WorkloadKey, victim: Victim) -> ApiReads | None:
-        """Find and try the servers; None if the API doesn't judge this kill. Raises CallFailed."""
+        """List the API servers, and read once from each. Returns None if this kill gets no reads.
+
+        Raises CallFailed, also if a server itself fails that read. Nothing is killed then.
+        """
         planned = plan_reads(self._reads, self._etcd.seen, workload, victim)
         if planned is None:
             return None
         # The pod of a failing server stays Ready if its kubelet reports through that server.
         tried = self._new_reader().try_servers(planned, must_work=True)
+        # If chaosd can reach no server, there is nothing to measure, and this is the result.
         return replace(tried, is_final=all(server.error for server in tried.servers))
 
     def begin(self, intent: Intent) -> None:
         """Start the reads that the intent has planned, right before the kill. Returns at once."""
         planned = intent.shown.kubernetes_api
-        if planned and not planned.is_final and intent.id not in self._running:
-            self._running.add(intent.id)
+        if planned and not planned.is_final and intent.id not in self._running_intent_ids:
+            self._running_intent_ids.add(intent.id)
             clock = self._context.clock
+            # Times count from when the intent was written, but on the boot clock, which never
+            # jumps.
             origin = clock.boot() - (clock.now() - intent.reserved_at).total_seconds()
             samples = _Samples(planned, self._new_reader(), lambda: clock.boot() - origin)
             self._start(partial(self._measure, intent, samples))
 
     def _measure(self, intent: Intent, samples: _Samples) -> None:
+        """Take the samples of one kill, and store them. It runs on its own thread."""
         try:
             self._store(intent, Shown(kubernetes_api=self._sample(intent, samples)))
         except Exception as error:  # noqa: BLE001 - nobody waits for this thread
             self._context.report.failed("measure the Kubernetes API", error)
         finally:
-            self._running.discard(intent.id)
+            self._running_intent_ids.discard(intent.id)
 
     def _sample(self, intent: Intent, samples: _Samples) -> ApiReads:
         """Read until a little after the verdict, or after the deadline if none can be written."""
         context = self._context
-        awaited_until = samples.now()
+        undecided_at = samples.now()  # when the kill was last seen to await its verdict
         while not context.stopping:
+            # Each read has a thread, so that one that hangs doesn't delay the next.
             for address in samples.addresses:
-                self._start(partial(samples.take, address))
-            self._sleep(_INTERVAL)
-            now, silence = samples.now(), max(samples.silences)
-            if (silence if now < _MAX_LONE_STALL else min(samples.silences)) >= TIMEOUT:
+                self._start(partial(samples.send_read, address))
+            self._sleep(_READ_EVERY_SECONDS)
+            now, longest_silence = samples.now(), max(samples.silences)
+            # At first, one silent server counts as a stall. Later, all must be silent.
+            silence = longest_silence if now < _MAX_LONE_STALL else min(samples.silences)
+            if silence >= TIMEOUT:
                 self.stalled_until = context.clock.now()
+            tail_seconds = _MAX_TAIL if longest_silence > _MAX_QUIET else _MIN_TAIL
             stored = context.open_intents().get(intent.id)
             if stored and stored.verdict is None and now < intent.deadline:
-                awaited_until = now
-            elif now - awaited_until >= (_MAX_TAIL if silence > _MAX_QUIET else _MIN_TAIL):
+                undecided_at = now
+            elif now - undecided_at >= tail_seconds:
                 return samples.evaluate()
         return replace(samples.evaluate(), why="chaosd was stopped before the kill was over")
 
     def _store(self, intent: Intent, shown: Shown) -> None:
-        """Try until the result is stored. It allows no kill, so a former leader may write it."""
+        """Add the result to the intent, and retry while the API is down.
+
+        It gives up when chaosd stops, or after the time for which the ledger keeps an intent.
+        """
         context = self._context
         give_up_at = context.clock.boot() + KEEP.total_seconds()
         has_failed = False
         while context.clock.boot() < give_up_at:
             try:
-                self._write(intent, shown)
+                # This bypasses the check that this process leads. A result allows no kill, so a
+                # former leader may write it.
+                changed = context.store.change(lambda ledger: note_shown(ledger, intent.id, shown))
+                if isinstance(changed, Refusal):
+                    raise CallFailed(changed.reasons[0].text)
             except (CallFailed, LedgerUnusable) as error:
+                # Log only the first failure.
                 if not has_failed:
                     doing = Operation("write down what intent", intent.id, "showed")
                     context.report.failed(doing, error)
                 has_failed = True
                 if context.stopping:
                     return
-                self._sleep(_STORE_EVERY)
+                self._sleep(_STORE_RETRY_SECONDS)
             else:
                 event, fields = log_line_of(shown)
                 context.report.stepped(intent, event, **fields)
                 return
-
-    def _write(self, intent: Intent, shown: Shown) -> None:
-        changed = self._context.store.change(lambda ledger: note_shown(ledger, intent.id, shown))
-        if isinstance(changed, Refusal):
-            raise CallFailed(changed.reasons[0].text)
 
 
 class _Samples:
@@ -146,28 +166,29 @@ class _Samples:
         self._reader = reader
         self._began = now()
         self._reads: dict[str, list[Read]] = {address: [] for address in self.addresses}
-        self._answered = dict.fromkeys(self.addresses, self._began)
+        self._last_answered_at = dict.fromkeys(self.addresses, self._began)
 
-    def take(self, address: str) -> None:
-        """Send one read, and wait for it."""
+    def send_read(self, address: str) -> None:
+        """Send one read to a server, wait for it, and record its outcome."""
         sent = self.now()
         answer = self._reader.read(self._planned, address)
         self._reads[address].append(Read(sent, self.now(), answer))
         if answer is Answer.OK:
-            self._answered[address] = max(self._answered[address], sent)
+            self._last_answered_at[address] = max(self._last_answered_at[address], sent)
 
     @property
     def silences(self) -> list[float]:
         """For how many seconds each server has answered no new read."""
-        return [self.now() - answered for answered in self._answered.values()]
+        return [self.now() - answered for answered in self._last_answered_at.values()]
 
     def evaluate(self) -> ApiReads:
-        """Sum up the reads that have ended."""
+        """Return the plan with each server's figures, from the reads that have ended."""
         ended = self.now()
-        servers = tuple(
-            server
-            if server.error
-            else sum_up(server, self._reads[server.address].copy(), self._began, ended)
-            for server in self._planned.servers
-        )
-        return replace(self._planned, servers=servers, is_final=True)
+        servers = []
+        for server in self._planned.servers:
+            if server.error:  # it couldn't be read before the kill, and got no more reads
+                servers.append(server)
+            else:
+                reads = self._reads[server.address].copy()  # other threads may still add some
+                servers.append(sum_up_reads(server, reads, self._began, ended))
+        return replace(self._planned, servers=tuple(servers), is_final=True)

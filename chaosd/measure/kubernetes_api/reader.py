@@ -1,10 +1,14 @@
-"""The test read: a GET of chaosd's Lease, or of its Namespace, from one API server.
+"""Sends one test read to one API server, and says whether a failure is that server's fault.
+
+While chaosd kills an API server or a member of the cluster's etcd, these reads show whether each
+server keeps answering. ``planned`` lists the servers, by ``IP:PORT``. A read is a GET of chaosd's
+own Lease, or of its Namespace if Leases are stored in another etcd.
 
 A GET without a ``resourceVersion`` is answered from etcd, with a quorum, and never from a cache:
 https://kubernetes.io/docs/reference/using-api/api-concepts/#semantics-for-get-and-list
 
-It bypasses :class:`chaosd.api_client.api.Api`, so that it sets no clock, and its expected failures
-raise no alert about chaosd's own requests.
+Reads bypass chaosd's usual client, :class:`chaosd.api_client.api.Api`. So they don't set chaosd's
+clock, and their expected failures raise no alert about chaosd's own requests.
 """
 
 from collections.abc import Callable, Iterable
@@ -46,9 +50,9 @@ class ApiReader:
         self._transports: dict[str, Transport] = {}
 
     def try_servers(self, planned: ApiReads, *, must_work: bool = False) -> ApiReads:
-        """Read once from each server, and note the errors.
+        """Read once from each server before a kill, and return the plan with each one's error.
 
-        With ``must_work``, raise CallFailed for an error that lies with a server.
+        With ``must_work``, an error that is a server's own fault raises CallFailed instead.
         """
         try_server = partial(self._try_server, planned, must_work=must_work)
         return replace(planned, servers=tuple(self._ask_all(try_server, planned.servers)))
@@ -59,6 +63,7 @@ class ApiReader:
         try:
             self._send(planned, server.address)
         except CallFailed as error:
+            # The error is stored beside the server's address, so it needn't repeat that.
             text = str(error).removeprefix(f"the API server at https://{server.address}: ")
             text = clipped(text, _MAX_ERROR_LENGTH)
             if must_work and _is_servers_fault(error):
@@ -67,7 +72,7 @@ class ApiReader:
         return server
 
     def read(self, planned: ApiReads, address: str) -> Answer:
-        """Send one read, and never repeat it."""
+        """Send one read during a kill, without a retry. Return what it says about the server."""
         try:
             self._send(planned, address)
         except CallFailed as error:
@@ -75,6 +80,7 @@ class ApiReader:
         return Answer.OK
 
     def _send(self, planned: ApiReads, address: str) -> None:
+        """Send the GET. Raises CallFailed unless the answer is 200."""
         if planned.reads_namespace:
             path = NAMESPACES.path(name=self._namespace)
         else:
@@ -88,6 +94,7 @@ class ApiReader:
 
 
 def _is_servers_fault(error: CallFailed) -> bool:
+    """Whether a read failed because of the server: a refusal, no answer, or a server error."""
     # A refusal comes from the server's machine, while a silent connect may be chaosd's own network.
     # A 429 is about chaosd's priority level, which it shares with tenants but not with controllers.
     is_refused = isinstance(error.__cause__, ConnectionRefusedError)

@@ -1,8 +1,15 @@
-"""Decide whether the Kubernetes API judges a kill, and which API servers count.
+"""Decides whether a kill is judged by test reads of the Kubernetes API, and lists the servers.
 
-It judges the kills of an etcd in which every API server's static pod stores Leases or Namespaces.
-``--etcd-servers`` and ``--etcd-servers-overrides`` are compared with the declared addresses, and
-with the client ports in etcd's member list.
+:func:`plan_reads` is called before a kill, and its plan is stored with the kill. chaosd then reads
+from each listed API server, and a long stall fails the kill. Two kinds of kill get such a plan:
+
+- that of an API server
+- that of a member of an etcd in which every API server stores Leases or Namespaces, which are what
+  chaosd may read. Any other etcd may be an application's, and says nothing about the API.
+
+To tell which etcd that is, the flags ``--etcd-servers`` and ``--etcd-servers-overrides`` of each
+API server's static pod are compared with the members' addresses in chaosd's configuration, and with
+the client ports in etcd's member list.
 """
 
 import re
@@ -39,22 +46,28 @@ def plan_reads(
 
     ``etcd`` has the declared clusters by name. Raises CallFailed.
     """
-    health = etcd.get(workload.name) if workload == WorkloadKey("", ETCD, workload.name) else None
+    is_etcd = workload == WorkloadKey("", ETCD, workload.name)
+    health = etcd.get(workload.name) if is_etcd else None
     if health is None and workload != WorkloadKey("", CONTROL_PLANE, API_SERVER):
         return None
     plane = read_control_plane(reads)
     resource = choose_resource(plane, health) if health else LEASES
     if resource is None:
         return None
-    role = health and _role_of(health, victim, plane)
+    role = _role_of(health, victim, plane) if health else None
     planned = replace(find_servers(reads, plane), role=role, reads_namespace=resource is NAMESPACES)
-    if planned.why or victim.kind == MEMBER:  # a leader that steps down keeps running
+    # A victim of the kind MEMBER is a leader that only steps down. It keeps running, so the server
+    # on its node has no excuse.
+    if planned.why or victim.kind == MEMBER:
         return planned
     return _excuse_node(planned, plane, victim.node)
 
 
 def find_servers(reads: ClusterClient, plane: ControlPlane) -> ApiReads:
-    """List the API servers with their nodes, or say why they are unknown. Raises CallFailed."""
+    """List the API servers with their nodes, or say why they are unknown. Raises CallFailed.
+
+    They are the endpoints of the Service ``default/kubernetes``.
+    """
     try:
         addresses = sorted(set(_list_addresses(reads.slices("default", "kubernetes"))))
     except Forbidden:
@@ -62,25 +75,26 @@ def find_servers(reads: ClusterClient, plane: ControlPlane) -> ApiReads:
     if not 0 < len(addresses) <= MAX_SERVERS:
         count = f"more than {MAX_SERVERS}" if addresses else "no"
         return ApiReads(why=f"the Service default/kubernetes has {count} ready endpoints")
-    nodes = {host: server.node.name for server in plane.of(API_SERVER) for host in _hosts(server)}
-    return ApiReads(
-        tuple(ServerReads(address, nodes.get(host_of(f"//{address}"))) for address in addresses)
-    )
+    nodes = {host: each.node.name for each in plane.of(API_SERVER) for host in _server_hosts(each)}
+    servers = (ServerReads(address, nodes.get(host_of(f"//{address}"))) for address in addresses)
+    return ApiReads(tuple(servers))
 
 
 def _list_addresses(slices: Iterable[EndpointSlice]) -> Iterator[str]:
-    for part in slices:
-        port = part.port_named("https")
-        for address in part.ready_addresses if port else ():
+    """Yield ``IP:PORT`` of each ready HTTPS endpoint. An address that is no IP is skipped."""
+    for endpoints in slices:
+        port = endpoints.port_named("https")
+        for address in endpoints.ready_addresses if port else ():
             with suppress(ValueError):
                 ip = ip_address(address)
                 yield f"[{ip}]:{port}" if ip.version == 6 else f"{ip}:{port}"
 
 
 def _excuse_node(planned: ApiReads, plane: ControlPlane, node: str) -> ApiReads:
-    """Mark the server on the victim's node, which is expected to stall."""
+    """Mark the server on the victim's ``node``. It is expected to stall, which fails nothing."""
     nodes = {server.node for server in planned.servers}
     has_server = any(server.node.name == node for server in plane.of(API_SERVER))
+    # That server may be one of the endpoints whose node is unknown, and would be blamed.
     if has_server and node not in nodes and None in nodes:
         why = f"chaosd can't tell which endpoint of the Service default/kubernetes is on {node}"
         return replace(planned, servers=(), why=why)
@@ -105,6 +119,7 @@ def _is_stored_in(health: ClusterHealth, server: Instance, resource: Resource) -
     # Each is GROUP/RESOURCE#URL;URL. The resource may be *, and the last one of a name counts.
     entries = (entry.partition("#") for entry in _read_flag(server, "etcd-servers-overrides"))
     overrides = {name: urls.split(";") for name, _, urls in entries}
+    # The most specific setting wins.
     urls = (
         overrides.get(f"{resource.group}/{resource.plural}")
         or overrides.get(f"{resource.group}/*")
@@ -116,7 +131,8 @@ def _is_stored_in(health: ClusterHealth, server: Instance, resource: Resource) -
 def _leads_to(url: str, server: Instance, member: Member) -> bool:
     """Whether an API server reaches this member at ``url``."""
     host = host_of(url)
-    local = _hosts(server)
+    local = _server_hosts(server)
+    # Loopback, or any name of the server's own machine, stands for all names of that machine.
     hosts = local if host in _LOOPBACK | local else {host}
     return port_of(url) in _member_ports(member) and not hosts.isdisjoint(_member_hosts(member))
 
@@ -131,10 +147,13 @@ def _member_ports(member: Member) -> set[int | None]:
 
 
 def _role_of(health: ClusterHealth, victim: Victim, plane: ControlPlane) -> str:
-    """Return the victim's role, or only "member" if no member is known to be the victim."""
-    addresses = node.addresses if (node := plane.nodes.get(victim.node)) else ()
+    """Return the victim's role in etcd, such as leader; "member" if no member is the victim."""
+    node = plane.nodes.get(victim.node)
+    addresses = node.addresses if node else ()
     for member in health.members:
         is_on_node = member.node == victim.node or not _member_hosts(member).isdisjoint(addresses)
+        # The victim names a member by its ID or by its pod. One that runs without a pod is known
+        # only by its machine.
         is_process = not member.pod and victim.kind != MEMBER and is_on_node
         if member.id == victim.uid or member.pod == victim.path or is_process:
             return member.role
@@ -142,10 +161,11 @@ def _role_of(health: ClusterHealth, victim: Victim, plane: ControlPlane) -> str:
 
 
 def _member_hosts(member: Member) -> set[str]:
+    """Return the names and addresses of an etcd member's machine."""
     return {host_of(url) for url in (member.endpoint, *member.peer_urls)} - _LOOPBACK - {""}
 
 
-def _hosts(server: Instance) -> set[str]:
+def _server_hosts(server: Instance) -> set[str]:
     """Return the names and addresses of an API server's machine."""
     return {server.node.name, *server.node.addresses, *_read_flag(server, "advertise-address")}
 

@@ -1,12 +1,16 @@
-"""The rules for a Service whose node has died. Nothing here waits.
+"""Rules for judging a Service after chaosd has rebooted or terminated a node without a drain.
 
-Kubernetes needs about 50 s to notice a dead node. Until then, the Service sends the dead pods their
-share of all new connections, and no setting of a workload prevents that. So if the Service has a
-Ready pod elsewhere, failures blame nobody until 5 s after its dead pods have stopped serving in its
-EndpointSlices. At least 15 s are then judged, by the limit of an eviction. If it has no such pod,
-every failure counts.
+Kubernetes needs about 50 s to *notice* a dead node. Until then, the Service sends the dead pods
+their share of all new connections, and no setting of a workload prevents that. So if the Service
+has a Ready pod elsewhere, failures are *excused* until 5 s after its dead pods have stopped serving
+in its EndpointSlices. At least 15 s are then judged, by the limit of an eviction. If it has no such
+pod, every failure counts. The node's own condition is no guide: a machine that is back within 50 s
+is never NotReady.
 
-The node's own condition is no guide: a machine that is back within 50 s is never NotReady.
+:mod:`chaosd.measure.dead_node.lost_pods` cuts the excused time out of the samples (``Observed``),
+and has the rest judged as after any kill. It then passes that result, a ``ServiceCheck``, through
+the corrections here. *Tries* are chaosd's test connections and requests. Where it may send none, it
+judges *by endpoints*, which is too kind, since they list dead pods as serving. No I/O here.
 """
 
 import math
@@ -35,21 +39,25 @@ from chaosd.measure.service.routes import Route
 ROUTING_SECONDS = 5.0
 """How long kube-proxy gets to follow the EndpointSlices."""
 JUDGED_SECONDS = 15.0
+"""For how long a Service is tried after the excused time, at least."""
 STUCK_SECONDS = 5.0
 """For how long a workload is tried after ``SETTLE_SECONDS``, to see whether it is stuck."""
 _SHARE_MARGIN = 0.05
 _STANDARD_DEVIATIONS = 3  # kube-proxy chooses each pod by chance
 
 
-class Elsewhere(NamedTuple):
-    """Whether a read showed a serving endpoint that isn't on the node."""
+class ReadOfOtherNodes(NamedTuple):
+    """One read of the endpoints, and whether any that isn't on the dead node was serving."""
 
     at: float
     serves: bool
 
 
 def without_excused(observed: Observed, noticed: float) -> Observed:
-    """Drop the samples of the excused time, as if the kill had been sent at its end."""
+    """Drop the samples of the excused time, as if the kill had been sent at its end.
+
+    ``noticed`` is when the dead pods had stopped serving in the EndpointSlices.
+    """
     began, end = observed.sent - IN_FLIGHT, noticed + ROUTING_SECONDS
     return replace(
         observed,
@@ -63,32 +71,36 @@ def without_excused(observed: Observed, noticed: float) -> Observed:
 def with_costs(
     dead: DeadPods, observed: Observed, noticed: float | None, back: float | None = None
 ) -> DeadPods:
-    """Add when Kubernetes ``noticed`` and the Service was ``back``, and what failed until then."""
+    """Add the figures that the report shows, such as how many tries failed in the excused time.
 
-    def since(at: float) -> float:
+    ``noticed`` is when Kubernetes noticed the dead pods, and ``back`` when the Service served
+    without them. Either is None if it wasn't seen. ``observed`` must include the excused time.
+    """
+
+    def since_kill(at: float) -> float:
         return max(0.0, round(at - observed.sent, 1))
 
-    wrong = [tried.at for tried in observed.went_wrong]
+    failures = [tried.at for tried in observed.went_wrong]
     dead = replace(
         dead,
-        noticed=None if noticed is None else since(noticed),
-        back=None if back is None else since(back),
-        last_failure=since(wrong[-1]) if wrong else None,
+        noticed=None if noticed is None else since_kill(noticed),
+        back=None if back is None else since_kill(back),
+        last_failure=since_kill(failures[-1]) if failures else None,
     )
-    end = math.inf if noticed is None else noticed + ROUTING_SECONDS
-    if not (dead.others and (early := [at for at in wrong if at < end])):
+    excused_until = math.inf if noticed is None else noticed + ROUTING_SECONDS
+    excused = [at for at in failures if at < excused_until]
+    if not (dead.others and excused):  # without a pod elsewhere, nothing is excused
         return dead
     # A helper pod takes its time, and so does a cloud: the first failure dates the death best.
-    tries = sum(early[0] <= tried.at <= early[-1] for tried in observed.tries)
-    return replace(
-        dead, tries=tries, failed=len(early), failing=(since(early[0]), since(early[-1]))
-    )
+    tries = sum(excused[0] <= tried.at <= excused[-1] for tried in observed.tries)
+    failing = (since_kill(excused[0]), since_kill(excused[-1]))
+    return replace(dead, tries=tries, failed=len(excused), failing=failing)
 
 
-def limit_excuse(check: ServiceCheck, dead: DeadPods, observed: Observed) -> ServiceCheck:
-    """Withhold a pass if the excused time cost more than the dead pods explain.
+def withhold_if_excessive(check: ServiceCheck, dead: DeadPods, observed: Observed) -> ServiceCheck:
+    """Turn a pass into "not measured" if the excused time cost more than the dead pods explain.
 
-    That blames nobody, because the workload may depend on another one of the same node.
+    It is no failure, because the workload may depend on another one that was on the same node.
     """
     if check.served is not Served.YES or not dead.others:
         return check
@@ -104,8 +116,13 @@ def limit_excuse(check: ServiceCheck, dead: DeadPods, observed: Observed) -> Ser
     return replace(check.with_why(why, CheckCause.BEYOND_SHARE), served=Served.NOT_MEASURED)
 
 
-def doubt_gap(check: ServiceCheck, reads: Sequence[Elsewhere], sent: float) -> ServiceCheck:
-    """Give no result by endpoints if a pod elsewhere may have served between two reads."""
+def withhold_if_reads_had_gap(
+    check: ServiceCheck, reads: Sequence[ReadOfOtherNodes], sent: float
+) -> ServiceCheck:
+    """Give no result by endpoints if the ``reads`` since the kill was ``sent`` had a gap.
+
+    A pod on another node may have served in that gap.
+    """
     times = [sent, *(read.at for read in reads)]
     if not (_rests_on_endpoints(check) and has_gap_in_reads(times, sent)):
         return check
@@ -116,8 +133,8 @@ def count_hidden_outage(check: ServiceCheck, route: Route, *, is_certain: bool) 
     """Keep a Service that had all its pods on the node from passing by its endpoints alone.
 
     Dead pods count as serving until Kubernetes notices. After a quick reboot, that can be a moment
-    before they serve again. So it fails if it ``is_certain`` that no other pod stood in for them,
-    and else has no result. A check without a result for another cause keeps that.
+    before they serve again, so the endpoints hide the outage. The check fails if it ``is_certain``
+    that no other pod stood in for them, and otherwise has no result.
     """
     if not _rests_on_endpoints(check):
         return check
@@ -127,8 +144,10 @@ def count_hidden_outage(check: ServiceCheck, route: Route, *, is_certain: bool) 
     return _withhold(check, why, route.cause)
 
 
-def doubt_lapse(check: ServiceCheck, route: Route, reads: Sequence[Elsewhere]) -> ServiceCheck:
-    """Withhold a pass by endpoints if for a while only pods that may have been dead served."""
+def withhold_if_others_lapsed(
+    check: ServiceCheck, route: Route, reads: Sequence[ReadOfOtherNodes]
+) -> ServiceCheck:
+    """Give no result by endpoints if, for a while, only pods that may have been dead served."""
     if all(read.serves for read in reads) or not _rests_on_endpoints(check):
         return check
     why = "for a while, none of its pods on other nodes served"
@@ -139,31 +158,31 @@ def _rests_on_endpoints(check: ServiceCheck) -> bool:
     """Whether a check found no outage only because it took dead pods for serving."""
     if check.method is not Method.ENDPOINTS or check.served is Served.NO or check.was_slow:
         return False
+    # A check that has no result for another cause keeps that cause.
     return check.served is Served.YES or check.cause in (None, CheckCause.UNPROBED)
 
 
 def _withhold(check: ServiceCheck, why: str, cause: CheckCause | None) -> ServiceCheck:
-    """Give no result. The ``cause`` for sending no test requests leads to the step that gets one.
+    """Turn a check into "not measured".
 
-    The endpoints understate a failover too: they list the old primary after its death.
+    ``cause`` should say why no test requests were sent: it leads to the step that gets a result.
     """
+    # The endpoints understate a failover too: they list the old primary after its death.
     return replace(check.with_why(why, cause), served=Served.NOT_MEASURED, is_failover=False)
 
 
 def _find_excess(dead: DeadPods, observed: Observed) -> str | None:
-    """Count the failures of the excused time, if there were too many.
-
-    Requests count apart, because four tries in five may only connect.
-    """
+    """Say how many tries failed in the excused time, if more did than went to the dead pods."""
     if dead.failing is None or dead.seconds < EVICTION_LIMIT:
         return None
     first, last = (observed.sent + at for at in dead.failing)
-    share, wrong = dead.pods / dead.before, {tried.at for tried in observed.went_wrong}
+    excused_tries = [tried for tried in observed.tries if first <= tried.at <= last]
+    failure_times = {tried.at for tried in observed.went_wrong}
+    share = dead.pods / dead.before
+    # Requests count apart, because four tries in five may only connect, and would hide them.
     for is_request, noun in ((True, "requests"), (False, "connections")):
-        tries = [
-            it for it in observed.tries if first <= it.at <= last and it.is_request == is_request
-        ]
-        failed = sum(tried.at in wrong for tried in tries)
+        tries = [tried for tried in excused_tries if tried.is_request == is_request]
+        failed = sum(tried.at in failure_times for tried in tries)
         by_chance = _STANDARD_DEVIATIONS * math.sqrt(share * (1 - share) * len(tries))
         if failed > (share + _SHARE_MARGIN) * len(tries) + by_chance:
             return f"{failed:,} of {len(tries):,} test {noun}"
@@ -171,7 +190,10 @@ def _find_excess(dead: DeadPods, observed: Observed) -> str | None:
 
 
 def count_stuck_tries(observed: Observed, back: float) -> int:
-    """Count the tries that still failed long after all was ``back``; 0 within the limit."""
+    """Count the tries that still failed long after the node's workloads were all ``back``.
+
+    Returns 0 if they were too few, or too brief, to show that the workload is stuck.
+    """
     late = [at for at in controlled_failures(observed) if at >= back + SETTLE_SECONDS]
     is_stuck = len(late) >= MIN_FAILURES and late[-1] - late[0] >= EVICTION_LIMIT
     return len(late) if is_stuck else 0
