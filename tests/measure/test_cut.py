@@ -7,7 +7,7 @@ from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.outcome import Outcome
 from chaosd.k8s.default_container import DEFAULT_CONTAINER
 from chaosd.ledger.shown import CheckCause, Served
-from chaosd.measure.cut.check import (
+from chaosd.measure.cut.recovery import (
     PodState,
     Span,
     Try,
@@ -25,7 +25,7 @@ from tests.measure.pod_shapes import box, tcp
 from tests.support.sandbox import Denial
 from tests.support.tables import named_rows
 
-SPAN = Span(reserved=5, began=10, ended=50, allowed=60)
+SPAN = Span(reserved=5, began=10, ended=50, tolerance_seconds=60)
 NEVER = 1000
 # For tests that change the cluster during the cut: on a busy machine, they may stall for seconds.
 LONG_CUT = EVICT.replace("evict", "cut, hold: 20s")

@@ -43,7 +43,7 @@ from chaosd.ledger.witnessed import Baseline, Counters
 from chaosd.loading.load import load_text
 from chaosd.measure.callers.watch import CallerWatch
 from chaosd.measure.client.dial import Dialer
-from chaosd.measure.front_door import check as front_door
+from chaosd.measure.front_door import lag as front_door
 from chaosd.measure.sampler import SAMPLERS, KillMeter
 from chaosd.measure.service.baseline import LONG_BASELINE
 from chaosd.measure.shutdown.check import Sample
@@ -307,9 +307,9 @@ class _Kill:
         observed = front_door.Observed(
             REPLICAS,
             tries,
-            slept=case.app_sleep,
-            ended=self.world.gone_at,
-            joined=SUCCESSOR_READY,
+            sleep_seconds=case.app_sleep,
+            ended_at=self.world.gone_at,
+            successor_ready_at=SUCCESSOR_READY,
             is_readiness_path=case.pod.check_path == READY_PATH,
         )
         counted = front_door.count_tries(DoorResult("Ingress web"), observed)

@@ -7,17 +7,17 @@ from msgspec.structs import replace
 
 from chaosd.ledger.dead_node import DeadPods
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck
-from chaosd.measure.dead_node.check import (
-    Elsewhere,
+from chaosd.measure.dead_node.ports import FreshPorts
+from chaosd.measure.dead_node.rules import (
+    ReadOfOtherNodes,
     count_hidden_outage,
     count_stuck_tries,
-    doubt_gap,
-    doubt_lapse,
-    limit_excuse,
     with_costs,
+    withhold_if_excessive,
+    withhold_if_others_lapsed,
+    withhold_if_reads_had_gap,
     without_excused,
 )
-from chaosd.measure.dead_node.ports import FreshPorts
 from chaosd.measure.service.check import KillTimes, Observed, allow_for_failover, check_service
 from chaosd.measure.service.routes import Route
 from chaosd.measure.service.serving import Serving
@@ -49,7 +49,7 @@ def judge(observed):
     dead = with_costs(ONE_OF_THREE, observed, NOTICED)
     judged = without_excused(observed, NOTICED)
     check = check_service(Serving("web", 8080, "main"), Route(Method.PATH), judged, 3)
-    return replace(limit_excuse(check, dead, observed), dead=dead)
+    return replace(withhold_if_excessive(check, dead, observed), dead=dead)
 
 
 def test_the_share_of_the_dead_pods_is_excused_but_counted():
@@ -80,7 +80,7 @@ def test_endpoints_pass_no_service_that_was_empty_just_after_the_notice(empty, s
     observed = replace(observe(empty=empty), tries=[])
     judged = without_excused(observed, NOTICED)
     check = check_service(Serving("web", 8080, "main"), ENDPOINTS, judged, 3)
-    check = limit_excuse(check, ONE_OF_THREE, observed)
+    check = withhold_if_excessive(check, ONE_OF_THREE, observed)
     assert (check.served, check.cause) == (served, CheckCause.NOT_OPTED_IN)
 
 
@@ -131,19 +131,24 @@ def test_a_readiness_probe_is_no_advice_for_a_service_whose_pods_all_died():
 )
 def test_a_stand_in_is_ruled_out_only_by_unbroken_reads(times, expected):
     check = by_endpoints(Serving("web", 8080, "main"), empty=(29, 30))
-    check = doubt_gap(check, [Elsewhere(at, serves=False) for at in times], 0)
+    check = withhold_if_reads_had_gap(
+        check, [ReadOfOtherNodes(at, serves=False) for at in times], 0
+    )
     check = count_hidden_outage(check, ENDPOINTS, is_certain=True)
     assert (check.served, check.was_slow) == (expected, expected is Served.NOT_MEASURED)
 
 
 @pytest.mark.parametrize(("lapse", "expected"), [(None, Served.YES), (9, Served.NOT_MEASURED)])
 def test_dead_pods_do_not_cover_for_a_pod_elsewhere_that_stopped_serving(lapse, expected):
-    reads = [Elsewhere(at, at != lapse) for at in range(NOTICED)]
+    reads = [ReadOfOtherNodes(at, at != lapse) for at in range(NOTICED)]
     assert (
-        doubt_lapse(by_endpoints(Serving("web", 8080, "main")), ENDPOINTS, reads).served is expected
+        withhold_if_others_lapsed(
+            by_endpoints(Serving("web", 8080, "main")), ENDPOINTS, reads
+        ).served
+        is expected
     )
     requested = judge(observe((6, 50, 3)))
-    assert doubt_lapse(requested, Route(Method.PATH), reads) == requested
+    assert withhold_if_others_lapsed(requested, Route(Method.PATH), reads) == requested
 
 
 def test_a_service_of_one_pod_is_not_blamed_for_its_death():

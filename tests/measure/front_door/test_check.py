@@ -18,11 +18,11 @@ from chaosd.ledger.refusing_hosts import MAX_REFUSING_HOSTS, hosts_to_leave_alon
 from chaosd.ledger.shown import DoorCause, DoorResult, Method, Served, Shown, Weakness
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.measure.front_door.advice import Evicted, with_front_door
-from chaosd.measure.front_door.check import (
+from chaosd.measure.front_door.lag import (
     Observed,
     count_tries,
     find_clues,
-    fitted_sleep,
+    fit_sleep_seconds,
     judge_tries,
 )
 from chaosd.measure.service.containers import Patchable, ServingPod
@@ -39,7 +39,7 @@ SOUND = Shown(passed={"cutsRequests": ""}, checks={WEB: INSIDE})
 
 def observe(fails, pods=2, sleep=4, status=502, **more):
     """Ten requests a second, until the check stops by its own rule."""
-    observed = Observed(pods, [], slept=sleep, ended=sleep + 1, **more)
+    observed = Observed(pods, [], sleep_seconds=sleep, ended_at=sleep + 1, **more)
     for step in range(6000):
         at = step / 10
         observed.tries.append(Sample(at, f"status {status}", status) if fails(at) else Sample(at))
@@ -58,10 +58,10 @@ def judged(observed, **fields):
 
 
 def showed(observed, earlier=(), shown=SOUND, hook=None, **fields):
-    lifecycle = {"preStop": hook or {"sleep": {"seconds": observed.slept}}}
+    lifecycle = {"preStop": hook or {"sleep": {"seconds": observed.sleep_seconds}}}
     spec = {"containers": [{"name": "app", "lifecycle": lifecycle}, {"name": "proxy"}]}
     pod = msgspec.convert({"metadata": {**META, "name": "a"}, "spec": spec}, ServingPod)
-    serving = Serving(container="app", grace=26 + observed.slept)
+    serving = Serving(container="app", grace=26 + observed.sleep_seconds)
     evicted = Evicted(pod, serving, Patchable(("app", "proxy")))
     return with_front_door(shown, judged(observed, **fields), evicted, earlier)
 
@@ -71,7 +71,7 @@ def test_with_random_balancing_the_sleep_covers_the_lag(pods):
     for seed in range(30):
         result = judged(lagging(25, pods, seed=seed))
         assert result.served is Served.NO
-        assert 30 <= fitted_sleep(result) <= 40
+        assert 30 <= fit_sleep_seconds(result) <= 40
     assert judged(lagging(25, pods, sleep=30)).served is Served.YES
 
 
@@ -87,7 +87,7 @@ def test_with_random_balancing_the_sleep_covers_the_lag(pods):
             "too far apart",
         ),
         "few": (replace(lagging(0), tries=lagging(0).tries[::4]), "too few"),
-        "never ended": (replace(lagging(0), ended=None), "time limit"),
+        "never ended": (replace(lagging(0), ended_at=None), "time limit"),
         "51 pods": (lagging(0, 51), "Among 51 pods"),
     },
 )
@@ -108,7 +108,10 @@ def test_stray_errors_and_gaps_leave_a_blind_spot(observed, why):
         "a late blip": (observe(lambda at: at in (30, 30.1, 30.2)), "may be chance"),
         "late 500s": (observe(lambda at: at in (20, 22, 24), status=500), "status 500"),
         "500s all along": (observe(lambda at: at in (4, 6, 8, 19, 31), status=500), "status 500"),
-        "while it slept": (replace(lagging(25), slept=20, ended=21), "still in its preStop sleep"),
+        "while it slept": (
+            replace(lagging(25), sleep_seconds=20, ended_at=21),
+            "still in its preStop sleep",
+        ),
         "a control": (lagging(25, controls=[Sample(9, "refused")]), "its other pods failed"),
         "a leaky bucket": (lagging(999), "rate limit"),
         "a fixed window": (observe(lambda at: 10 < at % 60 < 20), "rate limit"),
@@ -155,7 +158,7 @@ def unready(until, status=503, *, is_from_proxy=False):
     tries = lagging(until, sleep=0, status=status).tries
     tries += [Sample(tries[-1].at + step / 10) for step in range(1, 100)]
     tries = [replace(each, is_from_proxy=is_from_proxy) for each in tries]
-    return Observed(2, tries, slept=0, ended=12, is_readiness_path=True)
+    return Observed(2, tries, sleep_seconds=0, ended_at=12, is_readiness_path=True)
 
 
 @pytest.mark.parametrize("status", [404, 500, 503])
@@ -182,7 +185,7 @@ EARLY, DROPS, LAGS = "readyTooEarly", "dropsConnections", "balancerLags"
     ("container", "observed", "codes"),
     {
         "no probe, no hook": ({}, lagging(18, sleep=0), [EARLY, DROPS]),
-        "no probe": (HOOK, replace(lagging(18, sleep=3), slept=10, ended=11), [EARLY]),
+        "no probe": (HOOK, replace(lagging(18, sleep=3), sleep_seconds=10, ended_at=11), [EARLY]),
         "over before the new pod": ({}, lagging(2.5, sleep=0), [LAGS]),
         "a probe": (PROBE, lagging(18, sleep=0), [LAGS]),
         "a backend's 500s": (PROBE, lagging(2, sleep=0, status=500), [DROPS]),
@@ -197,7 +200,7 @@ def test_the_fix_for_a_url_fits_the_pod_and_the_time_of_the_failures(container, 
     spec = {"containers": [{"name": "app", **container}]}
     pod = msgspec.convert({"metadata": {**META, "name": "a"}, "spec": spec}, ServingPod)
     serving = Serving(container="app", unprobed=None if "readinessProbe" in container else "none")
-    clues = find_clues(replace(observed, joined=3))
+    clues = find_clues(replace(observed, successor_ready_at=3))
     result = judged(observed, is_url=True)
     shown = with_front_door(Shown(), result, Evicted(pod, serving), None, clues)
     assert [each.code for each in shown.weaknesses] == codes
@@ -213,11 +216,11 @@ def test_stray_errors_neither_hide_a_lag_nor_lengthen_the_sleep():
     observed = observe(lambda at: (4 < at < 10 and round(at * 10) % 2) or at in (38, 66))
     observed.tries[200] = Sample(20, "status 500", 500)
     result = judged(observed)
-    assert (result.served, fitted_sleep(result), round(result.seconds)) == (Served.NO, 20, 6)
+    assert (result.served, fit_sleep_seconds(result), round(result.seconds)) == (Served.NO, 20, 6)
 
 
 def test_a_sleep_that_did_not_happen_excuses_nothing():
-    assert judged(replace(lagging(25), slept=60)).served is Served.NO
+    assert judged(replace(lagging(25), sleep_seconds=60)).served is Served.NO
 
 
 def test_the_account_names_the_balancer_and_the_patch_covers_the_pod():

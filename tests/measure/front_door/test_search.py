@@ -91,7 +91,7 @@ PLAIN, TLS = f"http://{HOST}", f"https://{HOST}"
 )
 def test_a_clear_and_listed_route_is_found(objects, origin):
     found = find(*objects)
-    assert (found.door.url, found.other) == (f"{origin}/api/up", None)
+    assert (found.door.url, found.other_balancer) == (f"{origin}/api/up", None)
 
 
 @named_rows(
@@ -193,7 +193,7 @@ def test_a_listener_is_called_at_the_port_that_its_service_publishes(listener, a
 
 def test_a_second_balancer_is_named():
     found = find(ingress("shop/inner", ingressClassName="inner"), ingress())
-    assert (found.door.route, found.other) == ("Ingress web", "Ingress inner")
+    assert (found.door.route, found.other_balancer) == ("Ingress web", "Ingress inner")
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,7 @@
 from itertools import product
 
 from chaosd.ledger.api_reads import ServerReads
-from chaosd.measure.kubernetes_api.stalls import Answer, Read, sum_up
+from chaosd.measure.kubernetes_api.stalls import Answer, Read, sum_up_reads
 
 LATENCY = 0.01
 
@@ -18,7 +18,7 @@ def measure(stall: float, frozen_at: float = 0.0, frozen: float = 0.0) -> Server
         if sent <= frozen_at < ended:
             ended = max(ended, frozen_at + frozen)
         reads.append(Read(sent, ended, Answer.OK if ended - sent < 5 else Answer.FAILED))
-    return sum_up(ServerReads("192.0.2.1:6443"), reads, 0, 80)
+    return sum_up_reads(ServerReads("192.0.2.1:6443"), reads, 0, 80)
 
 
 def test_a_stall_is_timed_although_no_read_fails():
@@ -39,5 +39,5 @@ def test_a_short_freeze_hides_no_long_stall():
 
 def test_time_before_the_first_read_and_after_the_last_may_be_a_stall():
     server, reads = ServerReads("192.0.2.1:6443"), [Read(12, 12, Answer.OK)]
-    assert sum_up(server, reads, 0, 13).at_most == 12
-    assert sum_up(server, reads, 11, 30).at_most == 18
+    assert sum_up_reads(server, reads, 0, 13).at_most == 12
+    assert sum_up_reads(server, reads, 11, 30).at_most == 18
