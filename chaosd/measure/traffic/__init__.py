@@ -1,7 +1,14 @@
-"""What real callers saw, according to the metrics of a gateway or a mesh.
+"""Counts the errors that real clients got during a kill, from the metrics of a gateway or a mesh.
 
-Read ``watch`` first, which follows the victims. ``bystanders`` does that for other workloads.
-``store`` asks Prometheus for the counters of the ``sources``, ``namesakes`` checks whose they are,
-and ``count`` reduces their growth to figures. ``cost`` says which errors even a healthy workload
-can't avoid. ``earlier`` and ``other_kills`` say what other kills mean for this one.
+chaosd's own test requests can miss what users see. So, if Prometheus is configured, chaosd also
+asks it how the request counters of a Service grew before and after the kill. This package stores
+those figures in the kill's record, and :mod:`chaosd.evidence.traffic_rule` judges them.
+
+- ``watch`` runs all this for the workloads that a kill hit. Read it first.
+- ``bystanders`` does so for the workloads that the kill didn't hit.
+- ``sources`` lists the gateways and meshes, with their metrics, and ``store`` queries Prometheus.
+- ``namesakes`` checks that a metric doesn't include another Service with a similar name.
+- ``count`` reduces the growth of the counters to a few figures.
+- ``cost`` says for how long even a well-built workload may fail in such a kill.
+- ``earlier`` and ``other_kills`` say whether chaosd's other kills confirm or explain the errors.
 """

@@ -1,29 +1,34 @@
-"""Some minutes after a kill, add the errors that real callers met at other workloads.
+"""Some minutes after a kill, counts the errors of *bystanders*: workloads that the kill didn't hit.
 
-A caller can fail while it stays Ready. So another workload's requests are counted if it has stable
-pods and a Service of its own. Errors that began before the kill, or after a later one, are ignored.
+A workload that calls the victim can fail its own clients while it stays Ready, so comparing its
+pods isn't enough. After that comparison, :meth:`BystanderTraffic.count_bystanders` gets the *calm*
+workloads, whose pods were Ready and unchanged before the kill. For each that has a Service of its
+own, it asks Prometheus what gateways and meshes counted.
+
+Errors that began before the kill, or after a later one, are ignored. Others are added to the kill's
+record, its *intent*, if there are more than the kill must cost. That doesn't change this kill's
+result: :mod:`chaosd.evidence.cascades` reports a bystander that is hurt again and again.
 """
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
-from functools import partial
-from itertools import islice
+from itertools import chain, islice
 from threading import Event
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.api_client.resources import ENDPOINT_SLICES
 from chaosd.calls import CallFailed
-from chaosd.config.model import Prometheus
 from chaosd.evidence.traffic_rule import (
-    MAX_UNAVOIDABLE,
+    MAX_UNAVOIDABLE_SECONDS,
     Level,
-    compare_costly,
     find_unanswered,
     is_clearly_worse,
+    judge_with_allowance,
 )
 from chaosd.http import Client, Deadline
 from chaosd.k8s.meta import WorkloadKey
@@ -34,80 +39,80 @@ from chaosd.measure.aftermath.bystanders import Calm, Victims, with_errors, with
 from chaosd.measure.client.dial import Start
 from chaosd.measure.service.services import ServiceSlice
 from chaosd.measure.timing import to_boot
-from chaosd.measure.traffic.cost import seconds_until_next_kill, unavoidable_seconds_of_callers
-from chaosd.measure.traffic.count import Window, count_steps, steps_of, summarize
+from chaosd.measure.traffic.cost import unavoidable_seconds_of_callers
+from chaosd.measure.traffic.count import Window, count_steps, steps_between, summarize
 from chaosd.measure.traffic.namesakes import Namesakes
+from chaosd.measure.traffic.other_kills import seconds_until_next_kill
 from chaosd.measure.traffic.store import STEP, InDoubtError, RequestCounter, Store
 from chaosd.measure.traffic.watch import Process, find_prometheus, read_intents
 
 MAX_SERVICES = 50
 """Of how many Services of other workloads the requests are counted after one kill."""
 _MAX_SERVICES_EACH = 5
-"""Of one workload, so that it can't use up ``MAX_SERVICES``."""
+"""How many Services of one workload are counted, so that it can't use up ``MAX_SERVICES``."""
 _MAX_SLICES = 500
 """How many EndpointSlices of one namespace are read."""
 _MAX_PORTS = 20
+"""How many of a Service's port names go into a query."""
 _MAX_SECONDS = 60.0
 """Real seconds after which no further Service is asked about."""
 
 
-class _Survey:
-    """Counts the errors of many Services after one kill. Its methods raise CallFailed.
+class _ErrorCounter(Struct, frozen=True):
+    """Counts the errors of one Service after another, for one kill. Methods raise CallFailed."""
 
-    The kill must cost all requests of ``unavoidable`` seconds, and was the newest one for ``alone``
-    seconds.
-    """
+    store: Store
+    namesakes: Namesakes
+    """Finds a Service's counters, and keeps those of Services with similar names apart."""
+    allowed_seconds: float
+    """For how long the kill may cost a bystander all its requests."""
+    alone_seconds: float
+    """For how long after the kill no other one began."""
 
-    def __init__(self, api: Api, store: Store, unavoidable: float, alone: float) -> None:
-        self._store = store
-        self._names = Namesakes(api, store)
-        self._unavoidable = unavoidable
-        self._alone = alone
-
-    @property
-    def can_tell(self) -> bool:
-        """Whether errors can be told from those that the kill must cost, and any are counted."""
-        with suppress(InDoubtError):
-            return self._unavoidable <= MAX_UNAVOIDABLE and bool(self._store.sources)
-        return False
-
-    def count_errors(self, namespace: str, service: str, ports: Sequence[str]) -> int | None:
-        """Count a Service's errors if the kill doesn't explain them, else 0; None if unknown."""
+    def count(self, namespace: str, service: str, port_names: Sequence[str]) -> int | None:
+        """Return a Service's errors if the kill doesn't explain them, else 0; None if unknown."""
         try:
-            counters = self._names.find_counters(namespace, service, ports)
+            counters = self.namesakes.find_counters(namespace, service, port_names)
         except InDoubtError:
             return None
-        results = []
+        error_counts = []
         is_in_doubt = False
         for counter in counters:
             try:
-                errors = self._count_at(counter)
-                results += [] if errors is None else [errors]
+                if (errors := self._count_source(counter)) is not None:
+                    error_counts.append(errors)
             except InDoubtError:
                 is_in_doubt = True
-        # Each source sees other callers, so one can't clear what another leaves in doubt.
-        return None if is_in_doubt and not any(results) else max(results, default=None)
+        # Each gateway or mesh sees other callers, so one can't clear what another leaves in doubt.
+        if is_in_doubt and not any(error_counts):
+            return None
+        return max(error_counts, default=None)
 
-    def _count_at(self, counter: RequestCounter) -> int | None:
-        """Like :meth:`count_errors`, for one source. Raises InDoubtError."""
-        timeline = self._store.read(counter, BEFORE + counter.scrape + STEP, AFTER)
+    def _count_source(self, counter: RequestCounter) -> int | None:
+        """Return the errors that one gateway or mesh counted, or 0 if the kill explains them.
+
+        Returns None if it saw too little traffic to tell. Raises InDoubtError.
+        """
+        timeline = self.store.read(counter, BEFORE + counter.scrape_seconds + STEP, AFTER)
         counts = summarize(timeline, counter, Window(), AFTER)
-        level = compare_costly(counts, self._unavoidable).level
+        level = judge_with_allowance(counts, self.allowed_seconds).level
         if level is Level.NOTHING:
             return None
-        is_whole = not (counts.has_gap or find_unanswered(counts, self._unavoidable))
-        if level is Level.CALM and is_whole:
+        # Few errors clear a Service only if no request is missing from the counts.
+        may_lack_requests = counts.has_gap or find_unanswered(counts, self.allowed_seconds)
+        if level is Level.CALM and not may_lack_requests:
             return 0
+        # Many blame it only if they can't be those of a Service with a similar name.
         if level is not Level.HARM or counts.may_be_shared:
             raise InDoubtError("no clear result")
-        first = count_steps(timeline, steps_of(0, max(1.0, self._alone)))
-        if not is_clearly_worse(first, counts.before.share):
+        before_next_kill = count_steps(timeline, steps_between(0, max(1.0, self.alone_seconds)))
+        if not is_clearly_worse(before_next_kill, counts.before.share):
             raise InDoubtError("its requests began to fail during a later kill")
         return round(counts.after.errors)
 
 
 class BystanderTraffic:
-    """Asks Prometheus, if there is one. ``start`` runs something on a thread of its own."""
+    """Counts the bystanders of each kill. ``start`` runs a function on a thread of its own."""
 
     def __init__(self, process: Process, api: Api, start: Start) -> None:
         self._process = process
@@ -115,82 +120,96 @@ class BystanderTraffic:
         self._start = start
 
     def count_bystanders(self, intent: Intent, calm: Mapping[WorkloadKey, Calm]) -> None:
-        """Have the requests to the workloads that were ``calm`` counted. Returns at once."""
-        if server := find_prometheus(self._process):
-            end = to_boot(self._api.clock, intent.reserved_at) + AFTER
-            self._start(partial(self._wait_and_count, intent.id, calm, server, end))
-
-    def _wait_and_count(
-        self, intent_id: str, calm: Mapping[WorkloadKey, Calm], server: Prometheus, end: float
-    ) -> None:
+        """Start counting the errors of the ``calm`` workloads, if Prometheus is configured."""
+        server = find_prometheus(self._process)
+        if server is None:
+            return
         clock = self._api.clock
-        Event().wait(clock.real(end - clock.boot()))
-        late = max(0.0, clock.real(clock.boot() - end))
-        with suppress(CallFailed), closing(Client()) as client:
-            self._count(intent_id, calm, Store(client, server, late))
+        end = to_boot(clock, intent.reserved_at) + AFTER
 
-    def _count(self, intent_id: str, calm: Mapping[WorkloadKey, Calm], store: Store) -> None:
+        def wait_and_count() -> None:
+            Event().wait(clock.real(end - clock.boot()))
+            # If the counted time had already ended, ask for the figures as they were at its end.
+            seconds_ago = max(0.0, clock.real(clock.boot() - end))
+            # If Prometheus fails or warns, the record goes on saying that no requests were counted.
+            with suppress(CallFailed, InDoubtError), closing(Client()) as client:
+                self._count_and_store(intent.id, calm, Store(client, server, seconds_ago))
+
+        self._start(wait_and_count)
+
+    def _count_and_store(
+        self, intent_id: str, calm: Mapping[WorkloadKey, Calm], store: Store
+    ) -> None:
+        """Add the errors of the calm workloads to the stored comparison of their pods."""
         intents = read_intents(self._process)
         intent = intents.get(intent_id)
-        if intent is None or (bystanders := intent.shown.bystanders) is None:
+        if intent is None or intent.shown.bystanders is None:
             return
+        allowed_seconds = unavoidable_seconds_of_callers(intent)
+        # With so long an allowance, other errors can't be told from those that the kill must cost.
+        if allowed_seconds > MAX_UNAVOIDABLE_SECONDS or not store.sources:
+            return
+        # A workload that chaosd has killed in the meantime is no bystander any more.
         killed = Victims.around(intent, intents.values()).workloads
-        calm = {key: pods for key, pods in calm.items() if str(key) not in killed}
-        alone = seconds_until_next_kill(intent, intents.values())
-        survey = _Survey(self._api, store, unavoidable_seconds_of_callers(intent), alone)
-        errors = self._count_errors(survey, calm) if survey.can_tell else {}
+        calm = {key: workload for key, workload in calm.items() if str(key) not in killed}
+        alone_seconds = seconds_until_next_kill(intent, intents.values())
+        counter = _ErrorCounter(store, Namesakes(self._api, store), allowed_seconds, alone_seconds)
+
+        errors: dict[WorkloadKey, int] = {}
+        deadline = Deadline(_MAX_SECONDS)
+        with suppress(CallFailed):  # what was counted until then stands
+            for key, service, port_names in islice(self._find_services(calm), MAX_SERVICES):
+                if deadline.left <= 0:
+                    break
+                count = counter.count(key.namespace, service, port_names)
+                if count is not None:
+                    errors[key] = max(count, errors.get(key, 0))
         if not errors:
             return
+
+        # Requests were only read for BEFORE seconds before the kill, so no longer calm is known.
         failing = tuple(
             Hurt(str(key), calm=min(calm[key].seconds, int(BEFORE)), errors=count)
             for key, count in errors.items()
             if count
         )
-        named = with_owners(ClusterClient(self._api), replace(bystanders, hurt=failing)).hurt
-        updated = with_errors(bystanders, named, counted=len(errors))
-        self._process.showed(intent_id, Shown(bystanders=updated))
+        bystanders = intent.shown.bystanders
+        failing = with_owners(ClusterClient(self._api), replace(bystanders, hurt=failing)).hurt
+        bystanders = with_errors(bystanders, failing, counted=len(errors))
+        self._process.showed(intent_id, Shown(bystanders=bystanders))
 
-    def _count_errors(
-        self, survey: _Survey, calm: Mapping[WorkloadKey, Calm]
-    ) -> dict[WorkloadKey, int]:
-        """The unexplained errors of each workload whose requests something counts."""
-        errors: dict[WorkloadKey, int] = {}
-        deadline = Deadline(_MAX_SECONDS)
-        with suppress(CallFailed):  # what was counted until then stands
-            for key, name, ports in islice(self._services_of(calm), MAX_SERVICES):
-                if deadline.left <= 0:
-                    break
-                if (count := survey.count_errors(key.namespace, name, ports)) is not None:
-                    errors[key] = max(count, errors.get(key, 0))
-        return errors
-
-    def _services_of(
+    def _find_services(
         self, calm: Mapping[WorkloadKey, Calm]
     ) -> Iterator[tuple[WorkloadKey, str, list[str]]]:
-        """Yield each Service that leads to one calm workload only, with the names of its ports.
-
-        That leaves out a workload that got new pods since, as in a rollout.
-        """
-        owners = {uid: key for key, workload in calm.items() for uid in workload.uids}
-        services: Counter[WorkloadKey] = Counter()
+        """Yield the workload, name and port names of each Service of a single calm workload."""
+        workload_by_uid = {uid: key for key, workload in calm.items() for uid in workload.uids}
+        service_counts: Counter[WorkloadKey] = Counter()
         for namespace in dict.fromkeys(key.namespace for key in calm):
-            for name, slices in self._read_slices(namespace).items():
-                keys = {owners.get(pod.uid) for part in slices for pod in part.endpoints or ()}
-                if len(keys) == 1 and (key := keys.pop()) and key.namespace == namespace:
+            for service, slices in self._read_slices(namespace).items():
+                uids = [pod.uid for part in slices for pod in part.endpoints or ()]
+                # An unknown pod gives None. That also leaves out a workload that got new pods
+                # since the kill, as in a rollout.
+                workloads = {workload_by_uid.get(uid) for uid in uids}
+                key = workloads.pop() if len(workloads) == 1 else None
+                if key is None or key.namespace != namespace:
+                    continue
+                service_counts[key] += 1
+                if service_counts[key] <= _MAX_SERVICES_EACH:
                     ports = {port.name or "" for part in slices for port in part.ports or ()}
-                    services[key] += 1
-                    if services[key] <= _MAX_SERVICES_EACH:
-                        yield key, name, sorted(ports)[:_MAX_PORTS]
+                    yield key, service, sorted(ports)[:_MAX_PORTS]
 
     def _read_slices(self, namespace: str) -> Mapping[str, Collection[ServiceSlice]]:
-        """The EndpointSlices by Service; none if they can't all be read."""
+        """Return a namespace's EndpointSlices by Service; none if they can't all be read."""
         pages = self._api.pages(ENDPOINT_SLICES, namespace, ServiceSlice, limit=100)
         try:
-            slices = list(islice((part for page in pages for part in page), _MAX_SLICES + 1))
+            slices = list(islice(chain.from_iterable(pages), _MAX_SLICES + 1))
         except CallFailed:
             return {}
+        # A slice that wasn't read may have the pods of another workload.
+        if len(slices) > _MAX_SLICES:
+            return {}
         by_service: dict[str, list[ServiceSlice]] = {}
-        for part in slices if len(slices) <= _MAX_SLICES else ():
+        for part in slices:
             if part.service:
                 by_service.setdefault(part.service, []).append(part)
         return by_service

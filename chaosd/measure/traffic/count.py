@@ -1,10 +1,16 @@
-"""Reduce the growth of a Service's counters to the few figures that a kill's record keeps.
+"""Reduces the growth of a Service's request counters to the few figures that a kill's record keeps.
 
-Gateways and meshes count requests, and Prometheus stores the counts. Only these show what users
-got. :mod:`chaosd.evidence.traffic_rule` says what the figures mean.
+Gateways and meshes, the *sources*, count requests, and Prometheus stores the counts. Only these
+show what real users got. The input is a ``Timeline``: by how much a source's counters of requests
+and errors grew in each *step* of 5 seconds. Step 1 is the first to end after the kill.
+
+The output is ``SourceCounts``: the requests and errors after the kill, and those of the *baseline*,
+up to ten undisturbed minutes before it. Nothing is judged here.
+:mod:`chaosd.evidence.traffic_rule` says what the figures mean.
 """
 
 import math
+from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from itertools import accumulate
 
@@ -32,63 +38,70 @@ from chaosd.measure.traffic.store import (
     Timeline,
 )
 
-MAX_LOOKBACK = 3 * BEFORE
-"""For how many seconds a baseline reaches back, if earlier kills took up the time since."""
-_BULK = (0.1, 0.9)
-"""The shares of the errors that have been counted when most of them begin, and end."""
+MAX_LOOKBACK_SECONDS = 3 * BEFORE
+"""How far a baseline reaches back, if earlier kills took up the time since."""
 
 
 class Window(Struct, frozen=True):
-    """Which requests belong to a kill. Times are seconds since it.
+    """Says which requests belong to a kill. Times are seconds since the kill."""
 
-    ``settled``: when the old pod was gone and the new one Ready; None if the kill must cost errors.
-    ``earlier`` has the start and end of the workload's earlier kills.
-    """
+    settled_seconds: float | None = None
+    """When the old pod was gone and the new one Ready. None if the kill must cost errors, as a
+    crash does: such a kill is always counted for ``AFTER`` seconds."""
+    earlier_kills: Sequence[tuple[float, float]] = ()
+    """The start and end of the workload's earlier kills, which the baseline leaves out."""
 
-    settled: float | None = None
-    earlier: Sequence[tuple[float, float]] = ()
-
-    def seconds(self, counters: Iterable[RequestCounter]) -> float:
-        """When the last of those requests have been scraped."""
-        if self.settled is None:
+    def end_seconds(self, counters: Iterable[RequestCounter]) -> float:
+        """Return by when Prometheus has scraped the last request that belongs to the kill."""
+        if self.settled_seconds is None:
             return AFTER
-        scrape = max((counter.scrape for counter in counters), default=0)
-        return math.ceil((self.settled + LATE + scrape) / STEP + 1) * STEP
+        scrape_seconds = max((counter.scrape_seconds for counter in counters), default=0)
+        # A request that hangs is only counted at the gateway's timeout, up to LATE seconds later.
+        return math.ceil((self.settled_seconds + LATE + scrape_seconds) / STEP + 1) * STEP
 
 
 def count_service(
     store: Store, counters: Sequence[RequestCounter], window: Window
 ) -> tuple[SourceCounts, ...]:
-    """Count a Service's traffic in a ``store`` as of the window's end. Raises CallFailed."""
-    seconds = window.seconds(counters)
+    """Return the figures of each source that saw requests to a Service, or why it has none.
+
+    ``store`` must show Prometheus as it was at the window's end. Raises CallFailed.
+    """
+    seconds_after = window.end_seconds(counters)
+    lookback = MAX_LOOKBACK_SECONDS if window.earlier_kills else BEFORE
     results = []
     for counter in counters:
-        before = (MAX_LOOKBACK if window.earlier else BEFORE) + counter.scrape + STEP
+        # The baseline will drop the first scrape, so that is read in addition.
+        seconds_before = lookback + counter.scrape_seconds + STEP
         try:
-            counts = summarize(store.read(counter, before, seconds), counter, window, seconds)
-            results += [counts] if counts.before.total or counts.after.total else []
+            timeline = store.read(counter, seconds_before, seconds_after)
         except InDoubtError as doubt:
             results.append(SourceCounts(counter.source.name, why=str(doubt)))
+            continue
+        counts = summarize(timeline, counter, window, seconds_after)
+        if counts.before.total or counts.after.total:
+            results.append(counts)
     return tuple(results)
 
 
 def summarize(
     timeline: Timeline, counter: RequestCounter, window: Window, seconds: float
 ) -> SourceCounts:
-    """Give the figures of the baseline, and of the ``seconds`` after the kill."""
+    """Add up one source's timeline for the baseline, and for the ``seconds`` after the kill."""
     source = counter.source
-    baseline, after = _choose_baseline(timeline, counter.scrape, window), steps_of(0, seconds)
-    tail = steps_of(seconds - TAIL, seconds)
-    started = timeline.started
+    baseline = _choose_baseline(timeline, counter.scrape_seconds, window)
+    after = steps_between(0, seconds)
+    tail = steps_between(seconds - TAIL, seconds)
+    started = None
+    if timeline.started is not None:
+        started = Growth(*(_add_up(timeline.started, steps) for steps in (baseline, after, tail)))
     counts = SourceCounts(
         source.name,
         count_steps(timeline, baseline),
         count_steps(timeline, after),
         baseline=len(baseline) * STEP,
         seconds=seconds,
-        started=None
-        if started is None
-        else Growth(*(_add_up(started, steps) for steps in (baseline, after, tail))),
+        started=started,
         has_gap=timeline.has_gap,
         has_retries=source.is_fallback,
         lacks_unrouted=source.lacks_unrouted,
@@ -96,26 +109,31 @@ def summarize(
         who=source.who,
         why=timeline.why,
     )
-    if window.settled is None:
-        just_before = count_steps(timeline, steps_of(-JUST_BEFORE, 0))
+    # Of a kill that must cost errors, the rule asks whether requests were failing already, and
+    # whether they still failed at the end.
+    if window.settled_seconds is None:
+        just_before = count_steps(timeline, steps_between(-JUST_BEFORE, 0))
         return replace(counts, just_before=just_before, tail=count_steps(timeline, tail))
-    soon, usual = steps_of(0, seconds - (LATE - SOON)), counts.before.share
-    calm, excess = (_list_excess(timeline, steps, usual) for steps in (baseline, after))
+    # Any other kill should cost none, so its errors are compared with the baseline's worst burst.
+    # That is also done for a shorter time, `soon`, which has less noise.
+    soon = steps_between(0, seconds - (LATE - SOON))
+    excess_before = _list_excess(timeline, baseline, counts.before.share)
+    excess_after = _list_excess(timeline, after, counts.before.share)
     return replace(
         counts,
         soon=count_steps(timeline, soon),
-        bursts=(_find_worst_burst(calm, len(soon)), _find_worst_burst(calm, len(after))),
-        failing=_time_errors(excess, counter.scrape),
+        bursts=(_worst_burst(excess_before, len(soon)), _worst_burst(excess_before, len(after))),
+        failing=_time_errors(excess_after, counter.scrape_seconds),
     )
 
 
-def steps_of(start: float, end: float) -> range:
-    """The steps between two times, in seconds since the kill."""
+def steps_between(start: float, end: float) -> range:
+    """Return the numbers of the steps between two times, which are seconds since the kill."""
     return range(math.floor(start / STEP) + 1, math.ceil(end / STEP) + 1)
 
 
 def count_steps(timeline: Timeline, steps: Sequence[int]) -> Requests:
-    """The requests and errors of these steps."""
+    """Add up the requests and the errors of some steps."""
     return Requests(_add_up(timeline.requests, steps), _add_up(timeline.errors, steps))
 
 
@@ -123,36 +141,41 @@ def _add_up(growth: Steps, steps: Iterable[int]) -> float:
     return sum(growth.get(step, 0.0) for step in steps)
 
 
-def _choose_baseline(timeline: Timeline, scrape: int, window: Window) -> list[int]:
-    """The last steps before the kill that no earlier kill can have spoiled."""
-    per_scrape = scrape // STEP
+def _choose_baseline(timeline: Timeline, scrape_seconds: int, window: Window) -> list[int]:
+    """Return the last steps before the kill that no earlier kill can have spoiled."""
+    steps_per_scrape = scrape_seconds // STEP
     # A gateway's first sample has all that it counted before Prometheus began to scrape it.
-    first = min(timeline.requests, default=1) + per_scrape
-    spoiled = {step for at, end in window.earlier for step in steps_of(at, end + LATE + scrape)}
-    steps = [step for step in range(first, 1) if step not in spoiled][-round(BEFORE / STEP) :]
-    return steps[len(steps) % per_scrape :]  # whole scrapes, or the rate would be wrong
+    first_step = min(timeline.requests, default=1) + steps_per_scrape
+    spoiled: set[int] = set()
+    for began, ended in window.earlier_kills:
+        spoiled.update(steps_between(began, ended + LATE + scrape_seconds))
+    steps = [step for step in range(first_step, 1) if step not in spoiled]
+    steps = steps[-round(BEFORE / STEP) :]
+    # A counter only grows at a scrape. Keep whole scrape intervals, or the rate would be wrong.
+    return steps[len(steps) % steps_per_scrape :]
 
 
-def _list_excess(timeline: Timeline, steps: Iterable[int], usual: float) -> list[float]:
-    """For each step, its errors beyond the ``usual`` share."""
+def _list_excess(timeline: Timeline, steps: Iterable[int], usual_share: float) -> list[float]:
+    """Return for each step how many more errors it had than the usual share of its requests."""
     requests, errors = timeline.requests, timeline.errors
-    return [errors.get(step, 0.0) - usual * requests.get(step, 0.0) for step in steps]
+    return [errors.get(step, 0.0) - usual_share * requests.get(step, 0.0) for step in steps]
 
 
-def _find_worst_burst(excess: Sequence[float], length: int) -> float:
-    """The most excess errors in ``length`` steps in a row."""
+def _worst_burst(excess: Sequence[float], length: int) -> float:
+    """Return the most excess errors in ``length`` steps in a row, and at least 0."""
     sums = (sum(excess[start : start + length]) for start in range(len(excess)))
     return round(max((0.0, *sums)), 1)
 
 
-def _time_errors(excess: Sequence[float], scrape: int) -> tuple[int, int] | None:
-    """Between which seconds after the kill most excess errors must have come; None without any."""
-    so_far = [*accumulate(max(0.0, errors) for errors in excess)]
-    if not (so_far and so_far[-1]):
+def _time_errors(excess: Sequence[float], scrape_seconds: int) -> tuple[int, int] | None:
+    """Return between which seconds after the kill most excess errors came; None without any.
+
+    "Most" leaves out the first and the last tenth of them.
+    """
+    totals = list(accumulate(max(0.0, errors) for errors in excess))
+    if not totals or not totals[-1]:
         return None
-    first, last = (
-        next(step for step, errors in enumerate(so_far, 1) if errors >= share * so_far[-1])
-        for share in _BULK
-    )
+    first_step = bisect_left(totals, 0.1 * totals[-1]) + 1
+    last_step = bisect_left(totals, 0.9 * totals[-1]) + 1
     # A step may end up to one step early, and a scrape has what came since the one before.
-    return max(0, (first - 2) * STEP - scrape), last * STEP
+    return max(0, (first_step - 2) * STEP - scrape_seconds), last_step * STEP

@@ -1,11 +1,18 @@
-"""Keep the errors of one Service from counting for another that has a similar name.
+"""Keeps the errors of one Service from counting for a *namesake*, a Service with a similar name.
 
-Traefik joins a namespace, a Service and a port by hyphens, so ``shop-web-api-80`` may be
-``shop/web-api`` or ``shop-web/api``. Envoy Gateway counts by HTTPRoute, whose rules may lead to
-several Services. Only the cluster's objects tell. The other sources name a Service exactly.
+After a kill, chaosd reads a Service's errors from a gateway's metrics in Prometheus. Two gateways
+don't name a Service exactly there, so one team's errors could be held against another team:
+
+- Traefik joins a namespace, a Service and a port by hyphens, so ``shop-web-api-80`` may be
+  ``shop/web-api`` or ``shop-web/api``.
+- Envoy Gateway counts by HTTPRoute, whose rules may lead to several Services.
+
+Only the cluster's objects tell, so this module reads EndpointSlices and HTTPRoutes. It narrows a
+counter to the Service's own series, or marks it as shared. Such a counter blames nobody.
 """
 
 from collections.abc import Sequence
+from functools import cache
 from itertools import chain, islice
 
 from msgspec import Struct
@@ -28,9 +35,9 @@ from chaosd.measure.traffic.sources import (
 from chaosd.measure.traffic.store import RequestCounter, Sharing, Store
 
 _MAX_OBJECTS = 2000
-"""Of one kind in one namespace. With more, a namesake can't be ruled out."""
+"""How many objects of one kind are read in one namespace. With more, a namesake may be missed."""
 _MAX_NAMES = 20
-"""The same for Traefik's names of one Service."""
+"""How many of Traefik's names for one Service are checked. With more, a namesake may be missed."""
 
 
 class _Slice(Object, frozen=True):
@@ -45,50 +52,63 @@ class _Service(Struct, frozen=True):
 
 
 class Namesakes:
-    """Finds the counters of Services in a ``store``, and checks whose requests they have."""
+    """Finds the request counters of Services in Prometheus, and checks whose requests they have.
+
+    It reads each namespace's objects only once, so make a new one for each kill.
+    """
 
     def __init__(self, api: Api, store: Store) -> None:
         self._api = api
         self._store = store
-        self._slices: dict[str, list[_Slice] | None] = {}
-        self._routes: dict[str, list[HttpRoute] | None] = {}
+        self._list_slices = cache(lambda namespace: self._list(ENDPOINT_SLICES, namespace, _Slice))
+        self._list_routes = cache(lambda namespace: self._list(HTTP_ROUTES, namespace, HttpRoute))
 
     def find_counters(
-        self, namespace: str, service: str, ports: Sequence[str]
+        self, namespace: str, service: str, port_names: Sequence[str]
     ) -> list[RequestCounter]:
-        """Like :meth:`Store.find_counters`. Raises CallFailed and InDoubtError."""
-        own, counters = _Service(namespace, service), []
-        for counter in self._store.find_counters(namespace, service, ports):
+        """Return the counters of a Service's requests, each with whether a namesake shares it.
+
+        Raises CallFailed and InDoubtError, if Prometheus fails or warns.
+        """
+        own = _Service(namespace, service)
+        counters = []
+        for counter in self._store.find_counters(namespace, service, port_names):
             if counter.source.name == TRAEFIK:
                 counters.append(replace(counter, sharing=self._check_traefik(counter, own)))
             elif counter.source.name == ENVOY_GATEWAY:
                 counters.append(self._keep_own_rules(counter, own))
             else:
                 counters.append(counter)
+        # An HTTPRoute without a rule for this Service alone has no selector left.
         return [counter for counter in counters if counter.selectors]
 
     def _check_traefik(self, counter: RequestCounter, own: _Service) -> Sharing:
+        """Decide whether Traefik gives any of this Service's names to another Service too."""
         names = sorted(self._store.list_service_names(counter))
         sharing = Sharing.UNKNOWN if len(names) > _MAX_NAMES else Sharing.NO
         for name in names[:_MAX_NAMES]:
             namespaces = list_traefik_namespaces(name)
-            for namespace in namespaces if len(namespaces) > 1 else ():  # or it has three words
-                if namespace not in self._slices:
-                    self._slices[namespace] = self._list(ENDPOINT_SLICES, namespace, _Slice)
-                if (slices := self._slices[namespace]) is None:
+            # A name of three words can be split in only one way: namespace, Service and port.
+            if len(namespaces) <= 1:
+                continue
+            for namespace in namespaces:
+                slices = self._list_slices(namespace)
+                if slices is None:
                     sharing = Sharing.UNKNOWN
-                elif any(_is_namesake(part, name, own) for part in slices):
+                elif any(_is_namesake(endpoint_slice, name, own) for endpoint_slice in slices):
                     return Sharing.YES
         return sharing
 
     def _keep_own_rules(self, counter: RequestCounter, own: _Service) -> RequestCounter:
-        if own.namespace not in self._routes:
-            self._routes[own.namespace] = self._list(HTTP_ROUTES, own.namespace, HttpRoute)
-        route = next((it for it in self._routes[own.namespace] or () if it.name == own.name), None)
+        """Narrow Envoy Gateway's counter to the route's rules that lead only to this Service."""
+        routes = self._list_routes(own.namespace) or ()
+        # The counter was found by assuming that the route has the name of the Service.
+        route = next((route for route in routes if route.name == own.name), None)
         if route is None:
             return replace(counter, sharing=Sharing.UNKNOWN)
-        rules = [n for n, rule in enumerate(route.spec.rules or ()) if _leads_only_to(rule, own)]
-        selectors = (selector_of_rules(own.namespace, own.name, rules),) if rules else ()
+        rules = route.spec.rules or ()
+        positions = [position for position, rule in enumerate(rules) if _leads_only_to(rule, own)]
+        selectors = (selector_of_rules(own.namespace, own.name, positions),) if positions else ()
         return replace(counter, selectors=selectors)
 
     def _list[T](self, resource: Resource, namespace: str, into: type[T]) -> list[T] | None:
@@ -103,12 +123,14 @@ class Namesakes:
         return objects if len(objects) <= _MAX_OBJECTS else None
 
 
-def _is_namesake(part: _Slice, name: str, own: _Service) -> bool:
-    other = _Service(part.namespace, part.labels.get(SERVICE, ""))
-    ports = [port.name or "" for port in part.ports or ()]
-    return other != own and is_traefik_name_of(name, other.namespace, other.name, ports)
+def _is_namesake(endpoint_slice: _Slice, traefik_name: str, own: _Service) -> bool:
+    """Whether an EndpointSlice belongs to another Service that Traefik may call by this name."""
+    other = _Service(endpoint_slice.namespace, endpoint_slice.labels.get(SERVICE, ""))
+    ports = [port.name or "" for port in endpoint_slice.ports or ()]
+    return other != own and is_traefik_name_of(traefik_name, other.namespace, other.name, ports)
 
 
 def _leads_only_to(rule: RouteRule, own: _Service) -> bool:
-    backends = (backend for backend in rule.backend_refs or () if backend.weight)
-    return {_Service(it.namespace or own.namespace, it.name) for it in backends} == {own}
+    """Whether a rule sends all its requests to this Service. A backend of weight 0 gets none."""
+    backends = [ref for ref in rule.backend_refs or () if ref.weight]
+    return {_Service(ref.namespace or own.namespace, ref.name) for ref in backends} == {own}

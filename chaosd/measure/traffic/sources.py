@@ -1,4 +1,13 @@
-"""The gateways and meshes that count requests, and how each names a Service and an error."""
+"""Lists the gateways and meshes that count requests, and how their metrics name a Service.
+
+After a kill, chaosd asks Prometheus how many real requests to the workload's Service failed. It
+needs no configuration for that: it tries each *source* in :data:`SOURCES`. A source has the name of
+a counter, the *selectors* (PromQL label matchers) that pick one Service's series, and the matchers
+that pick the errors among them.
+
+The functions fill a Service's name into those selectors. Most of them are about Traefik, whose
+names for a Service depend on its provider, and can be ambiguous. Nothing here sends a query.
+"""
 
 import re
 from collections.abc import Sequence
@@ -9,17 +18,6 @@ from msgspec.structs import replace
 from chaosd.k8s.mesh import MESHES
 from chaosd.k8s.request_counters import GRPC_ERRORS, Source
 
-__all__ = [
-    "ENVOY_GATEWAY",
-    "SOURCES",
-    "TRAEFIK",
-    "Source",
-    "is_traefik_name_of",
-    "list_traefik_namespaces",
-    "selector_of_rules",
-    "selectors_for",
-]
-
 TRAEFIK, ENVOY_GATEWAY = "Traefik", "Envoy Gateway"
 """The sources whose names for a Service may be those of another one too."""
 _DNS_LABEL = re.compile("[a-z0-9-]{1,63}")
@@ -27,11 +25,14 @@ _DNS_LABEL = re.compile("[a-z0-9-]{1,63}")
 _HTTP_ERRORS = "5..|429|499"
 """With 429, the pods that are left may be shedding load. With 499, the client gave up waiting."""
 _HASH = "[0-9a-f]{20}"
+"""The hash that Traefik puts into some of its names."""
 _LOOK_ALIKE = f".+-{_HASH}-svc-.+-{_HASH}-svc-.+"
-"""Traefik's name for a Service of any namespace whose own name ends like that for another."""
+"""A name in which the part before a Service, ``-<hash>-svc-``, comes twice. A Service of any
+namespace can be named so that Traefik's name for it ends like that for another one. The selectors
+leave such names out."""
 
-# For gRPC, `code` is the gRPC status, and Unknown where Traefik answered itself. Without a ready
-# pod it answers 503, or drops the route and answers 404.
+# For gRPC, Traefik's `code` is the gRPC status, and Unknown where Traefik answered itself. Without
+# a ready pod it answers 503, or drops the route and answers 404.
 # pkg/middlewares/metrics/metrics.go and pkg/server/router/router.go of Traefik
 _TRAEFIK_ROUTERS = Source(
     TRAEFIK,
@@ -43,8 +44,8 @@ _TRAEFIK_ROUTERS = Source(
     (f'code=~"{_HTTP_ERRORS}|{GRPC_ERRORS}"',),
     lacks_unrouted=True,
 )
-# It counts by HTTPRoute, which often has the name of its Service. Without a ready pod, the route
-# becomes a direct response of 500 or 503, which no cluster counts.
+# Envoy Gateway counts by HTTPRoute, which often has the name of its Service. Without a ready pod,
+# the route becomes a direct response of 500 or 503, which no Envoy cluster counts.
 # internal/gatewayapi/route.go of Envoy Gateway
 _ENVOY_GATEWAY = Source(
     ENVOY_GATEWAY,
@@ -82,10 +83,11 @@ _AS_EXPOSED = (
         lacks_unrouted=False,
     ),
 )
+"""The sources, with the metric names that they expose themselves."""
 
 
 def _with_total(source: Source) -> Source:
-    """The source behind an OpenTelemetry Collector, which ends every counter's name in `_total`."""
+    """Rename a source's counters as an OpenTelemetry Collector does: each ends in ``_total``."""
     other_errors = tuple((f"{metric}_total", matcher) for metric, matcher in source.other_errors)
     return replace(source, metric=f"{source.metric}_total", other_errors=other_errors)
 
@@ -94,13 +96,16 @@ SOURCES = (
     *_AS_EXPOSED,
     *(_with_total(source) for source in _AS_EXPOSED if not source.metric.endswith("_total")),
 )
-"""Each name is a source of its own, so requests that are stored under both don't count twice."""
+"""All sources. A metric with and without ``_total`` makes two sources, so that requests that are
+stored under both names don't count twice."""
 
 
 def selectors_for(source: Source, namespace: str, service: str, ports: Sequence[str]) -> list[str]:
-    """The selectors of a source for one Service, whose ports have these names."""
+    """Return a source's selectors for one Service, whose ``ports`` have these names."""
+    # The name comes from the label of an EndpointSlice, which may hold more than a Service's name
+    # can. It must not change the meaning of the query.
     if not (_DNS_LABEL.fullmatch(namespace) and _DNS_LABEL.fullmatch(service)):
-        return []  # the label of an EndpointSlice may hold more than a Service's name can
+        return []
     traefik = _traefik_names(namespace, service, ports)
     return [
         selector.format(
@@ -111,14 +116,20 @@ def selectors_for(source: Source, namespace: str, service: str, ports: Sequence[
 
 
 def selector_of_rules(namespace: str, route: str, rules: Sequence[int]) -> str:
-    """Envoy Gateway's selector for some rules of an HTTPRoute, by their positions."""
+    """Return Envoy Gateway's selector for some rules of an HTTPRoute, by their positions."""
     positions = "|".join(map(str, rules))
     return f'envoy_cluster_name=~"httproute/{namespace}/{route}/rule/({positions})(/.+)?"'
 
 
 def list_traefik_namespaces(name: str) -> list[str]:
-    """The namespaces that one of Traefik's names may begin with, before a Service and a port."""
-    words = re.split(f"-{_HASH}-svc-", name.partition("@")[0], maxsplit=1)[-1].split("-")
+    """Return the namespaces that one of Traefik's names for a Service may begin with.
+
+    For ``shop-web-api-80@kubernetes``, these are ``shop`` and ``shop-web``.
+    """
+    without_provider = name.partition("@")[0]
+    # A name from the Gateway API may begin with its route.
+    words = re.split(f"-{_HASH}-svc-", without_provider, maxsplit=1)[-1].split("-")
+    # The Service and the port take at least one word each.
     prefixes = accumulate(words[:-2], lambda prefix, word: f"{prefix}-{word}")
     return [prefix for prefix in prefixes if _DNS_LABEL.fullmatch(prefix)]
 
@@ -131,27 +142,32 @@ def is_traefik_name_of(name: str, namespace: str, service: str, ports: Sequence[
 
 
 def _traefik_names(namespace: str, service: str, ports: Sequence[str]) -> str:
-    """A regular expression for what Traefik's providers call a Service (pkg/provider/kubernetes).
+    """Return a regular expression for the names that Traefik's providers give a Service.
 
     They join all parts by hyphens, so ``shop-web-admin-http`` may be the port ``admin-http`` of
     ``web``, or the port ``http`` of ``web-admin``. What probably belongs to another is left out.
+    The formats are from pkg/provider/kubernetes in Traefik's source.
     """
-    usual_names = ["[^-]+", "(https?|http2|h2c|grpc|tcp)(-[a-z][^-]*)+"]
-    names = [_normalized(name) for name in ports if name] if ports else usual_names
-    port = "|".join(["[0-9]+", *names])
-    place = _normalized(namespace)
+    if ports:
+        port_names = [_normalized(name) for name in ports if name]
+    else:
+        # The ports are unknown. Accept one word, or several that begin with a protocol.
+        port_names = ["[^-]+", "(https?|http2|h2c|grpc|tcp)(-[a-z][^-]*)+"]
+    port = "|".join(["[0-9]+", *port_names])
+    prefix = _normalized(namespace)
     name = _normalized(service)
     ingress = f"[^-]+|{name}(-[^-]+)?|.+-ingress"
     return "|".join(
         (
-            f"{place}-{name}-({port})@kubernetes(crd)?",
-            f"{place}-{name}-{_HASH}@kubernetescrd",
-            f"{place}-(({ingress})-)?{name}-({port})(-canary)?@kubernetesingressnginx",
-            f"{place}-{name}-(http-)?[0-9]+(-grpc)?@kubernetesgateway",
+            f"{prefix}-{name}-({port})@kubernetes(crd)?",
+            f"{prefix}-{name}-{_HASH}@kubernetescrd",
+            f"{prefix}-(({ingress})-)?{name}-({port})(-canary)?@kubernetesingressnginx",
+            f"{prefix}-{name}-(http-)?[0-9]+(-grpc)?@kubernetesgateway",
             f"[a-z]+route-.+-{_HASH}-svc-{namespace}-{service}-[0-9]+@kubernetesgateway",
         )
     )
 
 
 def _normalized(name: str) -> str:
+    """Spell a name as Traefik does: its runs of letters and digits, joined by single hyphens."""
     return "-".join(re.findall("[a-zA-Z0-9]+", name))

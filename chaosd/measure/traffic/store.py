@@ -1,4 +1,13 @@
-"""Ask Prometheus how the request counters of a Service grew, from step to step."""
+"""Asks Prometheus how the request counters of a Service grew around a kill.
+
+The counters belong to a *source*: a gateway or mesh, such as Traefik or Linkerd. The counting of
+real traffic first calls :meth:`Store.find_counters`, to learn which sources see a Service. Some
+minutes after the kill, :meth:`Store.read` returns a :class:`Timeline`: the new requests and errors
+in each *step* of 5 seconds. The caller adds those up for the kill's record.
+
+Wrong numbers would blame a workload for nothing. So if they may be incomplete, or include another
+Service or cluster, a method raises :class:`InDoubtError`. If a query fails, it raises CallFailed.
+"""
 
 import math
 from collections import defaultdict
@@ -11,17 +20,18 @@ from msgspec import Struct
 from chaosd.calls import CallFailed
 from chaosd.config.model import Prometheus
 from chaosd.http import Client, Deadline
-from chaosd.measure.traffic.sources import SOURCES, Source, selectors_for
+from chaosd.k8s.request_counters import Source
+from chaosd.measure.traffic.sources import SOURCES, selectors_for
 from chaosd.probes.ask import query, query_over_time
 from chaosd.probes.judge import Series, data_warning
 
 STEP = 5
 """Seconds between the moments at which counters are compared."""
-MAX_SCRAPE = 120
-"""The longest scrape interval that chaosd waits for, in seconds."""
-_SAMPLED = 2 * MAX_SCRAPE
-"""The samples of so many seconds tell the scrape interval."""
-_TIMEOUT = 10.0
+MAX_SCRAPE_SECONDS = 120
+"""The longest scrape interval that chaosd waits for."""
+_RECENT_SECONDS = 2 * MAX_SCRAPE_SECONDS
+"""How far back chaosd looks for a Service's series. Their samples tell the scrape interval."""
+_QUERY_SECONDS = 10.0
 _MAX_COUNT = 1e18
 _CLUSTER_LABELS = ("cluster", "cluster_name", "k8s_cluster", "k8s_cluster_name")
 """The labels that metrics stores commonly use to tell clusters apart."""
@@ -44,20 +54,24 @@ class Sharing(Enum):
 
 
 class RequestCounter(Struct, frozen=True):
-    """The series in which a source counts one Service. ``scrape``: the seconds between samples."""
+    """The series in which one source counts the requests to one Service."""
 
     source: Source
     selectors: tuple[str, ...]
-    scrape: int
+    """The label matchers of those series. Each is queried by itself."""
+    scrape_seconds: int
+    """The time between two samples, rounded to whole steps."""
     sharing: Sharing = Sharing.NO
 
 
 class Timeline(Struct, frozen=True):
-    """What a counter saw around a kill. ``started`` is None unless the source has such a metric."""
+    """The requests and errors that one source counted around a kill, step by step."""
 
     requests: Steps
     errors: Steps
     started: Steps | None = None
+    """The requests that began. Only a source whose ``requests`` leave out those that their callers
+    gave up on has this metric."""
     has_gap: bool = False
     """Whether a gateway restarted after the kill, or wasn't scraped to the end."""
     why: str | None = None
@@ -65,73 +79,88 @@ class Timeline(Struct, frozen=True):
 
 
 class Store:
-    """A Prometheus, as it was ``late`` seconds ago. Methods raise CallFailed and InDoubtError."""
+    """Queries Prometheus as it was at one moment, ``seconds_ago`` before the first query.
 
-    def __init__(self, client: Client, server: Prometheus, late: float = 0.0) -> None:
+    All queries are evaluated at that moment, so their answers fit together.
+    """
+
+    def __init__(self, client: Client, server: Prometheus, seconds_ago: float = 0.0) -> None:
         self._client = client
         self._server = server
-        self._late = late
+        self._seconds_ago = seconds_ago
 
     @cached_property
-    def _at(self) -> float:
-        """That moment on Prometheus' own clock, which may differ from the cluster's."""
-        result = query(self._client, self._server, "vector(time())", Deadline(_TIMEOUT))
-        return _check_number(sum(series.value for series in result.series)) - self._late
+    def _moment(self) -> float:
+        """The store's moment in Unix seconds, by Prometheus' clock. The cluster's may differ."""
+        result = query(self._client, self._server, "vector(time())", Deadline(_QUERY_SECONDS))
+        return _check_number(sum(series.value for series in result.series)) - self._seconds_ago
 
     @cached_property
     def sources(self) -> list[Source]:
         """The sources that count any requests in this cluster."""
-        return [each for each in SOURCES if self._query(f"count({self._series(each.metric)})")]
+        return [
+            source for source in SOURCES if self._query(f"count({self._series(source.metric)})")
+        ]
 
     def find_counters(
-        self, namespace: str, service: str, ports: Sequence[str] = ()
+        self, namespace: str, service: str, port_names: Sequence[str] = ()
     ) -> list[RequestCounter]:
-        """Find all that count a Service's requests. ``ports`` are its ports' names, if known."""
+        """Return a counter for each source that has recent samples of a Service."""
         counters: dict[str, RequestCounter] = {}
         for source in self.sources:
+            # A fallback also counts attempts that were retried, so the gateway's other metric wins.
             if source.is_fallback and source.name in counters:
                 continue
-            # One at a time, so that no URL gets too long for a proxy.
-            selectors = selectors_for(source, namespace, service, ports)
-            samples = {labels: self._count_samples(source, labels) for labels in selectors}
-            if used := tuple(labels for labels in selectors if samples[labels]):
-                steps = round(_SAMPLED / max(samples.values()) / STEP)
-                scrape = min(MAX_SCRAPE, max(1, steps) * STEP)
-                key = source.metric if source.name in counters else source.name
-                counters[key] = RequestCounter(source, used, scrape)
-        return [*counters.values()]
-
-    def _count_samples(self, source: Source, labels: str) -> float:
-        series = self._series(source.metric, labels)
-        results = self._query(f"max(count_over_time({series}[{_SAMPLED}s]))")
-        return _check_number(sum(each.value for each in results))
+            sample_counts = {}
+            # One selector at a time, so that no URL gets too long for a proxy.
+            for selector in selectors_for(source, namespace, service, port_names):
+                series = self._series(source.metric, selector)
+                results = self._query(f"max(count_over_time({series}[{_RECENT_SECONDS}s]))")
+                if count := _check_number(sum(result.value for result in results)):
+                    sample_counts[selector] = count
+            if not sample_counts:
+                continue
+            # The series with the most samples tells how often Prometheus scrapes the source.
+            steps_per_scrape = round(_RECENT_SECONDS / max(sample_counts.values()) / STEP)
+            scrape_seconds = min(MAX_SCRAPE_SECONDS, max(1, steps_per_scrape) * STEP)
+            # A gateway may be stored under a second metric name, with `_total`. Both are kept.
+            key = source.metric if source.name in counters else source.name
+            counters[key] = RequestCounter(source, tuple(sample_counts), scrape_seconds)
+        return list(counters.values())
 
     def list_service_names(self, counter: RequestCounter) -> set[str]:
         """Return what a counter's series have in the label ``service``, as their source set it."""
         names = set()
-        for labels in counter.selectors:
-            series = f"count_over_time({self._series(counter.source.metric, labels)}[{_SAMPLED}s])"
-            for each in self._query(f"count by (exported_service, service) ({series})"):
-                names.add(each.labels.get("exported_service") or each.labels.get("service", ""))
+        for selector in counter.selectors:
+            series = self._series(counter.source.metric, selector)
+            recent = f"count_over_time({series}[{_RECENT_SECONDS}s])"
+            for result in self._query(f"count by (exported_service, service) ({recent})"):
+                # Prometheus renames the source's label if it sets `service` itself.
+                names.add(result.labels.get("exported_service") or result.labels.get("service", ""))
         return names
 
     def read(self, counter: RequestCounter, before: float, after: float) -> Timeline:
-        """Read a counter from ``before`` seconds before a kill, which was ``after`` seconds ago."""
+        """Return a counter's growth from ``before`` seconds before a kill to the store's moment.
+
+        That moment is ``after`` seconds after the kill.
+        """
         source = counter.source
         if counter.sharing is Sharing.YES:
             raise InDoubtError(f"{source.name}'s metrics have the same name for another Service")
 
         def read_steps(*metrics: tuple[str, str]) -> Steps:
+            """Add up the growth of some metrics, each given with a further label matcher."""
             steps: dict[int, float] = defaultdict(float)
-            for labels in counter.selectors:
-                series = [self._series(metric, labels, more) for metric, more in metrics]
+            for selector in counter.selectors:
+                series = [self._series(metric, selector, matcher) for metric, matcher in metrics]
                 for at, growth in self._read_growth(source, series, before + after):
-                    steps[math.ceil((at - self._at + after) / STEP)] += growth
+                    seconds_since_kill = at - self._moment + after
+                    steps[math.ceil(seconds_since_kill / STEP)] += growth
             return dict(steps)
 
         requests = read_steps((source.metric, ""))
         errors = read_steps(*source.error_series)
-        has_gap = any(self._has_gap(counter, labels, after) for labels in counter.selectors)
+        has_gap = any(self._has_gap(counter, selector, after) for selector in counter.selectors)
         try:
             started = read_steps((source.started, "")) if source.started else None
         except (InDoubtError, CallFailed) as error:  # the other figures still stand
@@ -141,68 +170,81 @@ class Store:
     def _read_growth(
         self, source: Source, series: Sequence[str], seconds: float
     ) -> Iterator[tuple[float, float]]:
-        """Yield when each step ended, and by how much these series grew in it."""
+        """Yield when each step of the last ``seconds`` ended, and by how much these series grew."""
         growth = " or ".join(map(_step_growth, series))
+        # The sum keeps the labels of clusters, to show whether the series are from several.
         promql = f"sum by ({', '.join(_CLUSTER_LABELS)}) ({growth})[{seconds:.0f}s:{STEP}s]"
-        result = query_over_time(self._client, self._server, promql, Deadline(_TIMEOUT), self._at)
+        deadline = Deadline(_QUERY_SECONDS)
+        result = query_over_time(self._client, self._server, promql, deadline, self._moment)
         _check_warnings(result.warnings)
         self._check_cluster(source, [curve.labels for curve in result.curves])
         for curve in result.curves:
             yield from ((at, _check_number(value)) for at, value in curve.points)
 
-    def _has_gap(self, counter: RequestCounter, labels: str, after: float) -> bool:
-        series = self._series(counter.source.metric, labels)
-        scrape = counter.scrape + STEP
-        # A restart takes along what the gateway had counted since its last scrape.
-        restarted = f"resets({series}[{after + scrape:.0f}s]) > 0"
-        since_kill, at_end = (
-            f"count by (job, instance) (count_over_time({series}[{seconds:.0f}s]))"
-            for seconds in (after + scrape, scrape)
-        )
+    def _has_gap(self, counter: RequestCounter, selector: str, after: float) -> bool:
+        """Whether Prometheus may lack requests of the ``after`` seconds since the kill."""
+        series = self._series(counter.source.metric, selector)
+        margin = counter.scrape_seconds + STEP
+        # A gateway that restarts loses what it had counted since its last scrape.
+        restarted = f"resets({series}[{after + margin:.0f}s]) > 0"
+        # So does one that was scraped since the kill, but no longer at the end.
+        since_kill = f"count by (job, instance) (count_over_time({series}[{after + margin:.0f}s]))"
+        at_end = f"count by (job, instance) (count_over_time({series}[{margin:.0f}s]))"
         return bool(self._query(f"count({restarted} or ({since_kill} unless {at_end}))"))
 
     def _check_cluster(self, source: Source, clusters: Sequence[Mapping[str, str]]) -> None:
-        """Other clusters have Services of the same name."""
+        """Raise InDoubtError if a result may be from another cluster's Service of the same name.
+
+        ``clusters`` has the cluster labels of each series in that result.
+        """
         labels = sorted({name for cluster in clusters for name in cluster})
+        # Either each query already selects this cluster, or nothing suggests that there are more.
         if self._server.cluster_labels or not labels:
             return
-        by, labelled = f"group by ({', '.join(labels)})", f'{{{labels[0]}!=""}}'
-        scraped = self._query(f"{by} (up{labelled}) or {by} ({source.metric}{labelled})")
-        known = (*clusters, *(series.labels for series in scraped))
-        if len({tuple(sorted(cluster.items())) for cluster in known}) > 1:
+        # Even a result from a single cluster may be from the wrong one. So ask for all clusters.
+        group = f"group by ({', '.join(labels)})"
+        has_label = f'{{{labels[0]}!=""}}'
+        scraped = self._query(f"{group} (up{has_label}) or {group} ({source.metric}{has_label})")
+        all_clusters = (*clusters, *(series.labels for series in scraped))
+        if len({tuple(sorted(cluster.items())) for cluster in all_clusters}) > 1:
             raise InDoubtError(
                 f"Prometheus has series of several clusters, by the label {labels[0]}:"
                 " write which is this one in prometheus.clusterLabels"
             )
 
     def _series(self, metric: str, *matchers: str) -> str:
-        return f"{metric}{{{','.join(filter(None, (*matchers, self._server.cluster_labels)))}}}"
+        """Write ``metric{matchers}``, and add the labels of this cluster if they are configured."""
+        labels = ",".join(filter(None, (*matchers, self._server.cluster_labels)))
+        return f"{metric}{{{labels}}}"
 
     def _query(self, promql: str) -> Sequence[Series]:
-        result = query(self._client, self._server, promql, Deadline(_TIMEOUT), self._at)
+        result = query(self._client, self._server, promql, Deadline(_QUERY_SECONDS), self._moment)
         _check_warnings(result.warnings)
         return result.series
 
 
 def _step_growth(counter: str) -> str:
-    """PromQL for what each series of a counter has grown by in the last step.
+    """Write PromQL for what each series of a counter has grown by in the last step.
 
-    Unlike `increase`, it counts a new series, such as that of the first error ever. A series has
-    started from zero again if it has fallen, or if it was missing while its target was scraped:
-    the gateway was restarted. One whose target was only away for some minutes has not.
+    Unlike ``increase``, it counts a new series, such as that of the first error ever.
     """
     ago = f"offset {STEP}s"
     now = f"last_over_time({counter}[{STEP}s])"
+    # A series whose target was only away for some minutes goes on from its last value. One that
+    # was missing while its target was scraped has no such value: the gateway was restarted.
     away = f"last_over_time({counter}[15m] {ago}) unless on (job, instance) (up {ago} == 1)"
+    # A series that has fallen, or has no earlier value, has started from zero. All of it is new.
     return f"(({now} - ({counter} {ago} or ({away})) >= 0) or {now})"
 
 
 def _check_warnings(warnings: Sequence[str]) -> None:
+    """Raise InDoubtError if Prometheus warns that data may be missing or wrong."""
     if (warning := data_warning(warnings)) is not None:
         raise InDoubtError(f"Prometheus warns: {warning}")
 
 
 def _check_number(number: float) -> float:
+    """Return a number from Prometheus. Raises CallFailed if it is negative, huge or NaN."""
     if not 0 <= number < _MAX_COUNT:
         raise CallFailed("Prometheus returned a request count that is not a possible number")
     return number

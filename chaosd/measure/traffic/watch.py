@@ -1,4 +1,9 @@
-"""After a kill, add what real callers met at the workloads that it hit.
+"""Adds to a kill's record the errors that real clients got from the workloads that it hit.
+
+When chaosd's own test requests have ended, their sampler calls :meth:`RealTraffic.store_and_count`.
+If Prometheus is configured, a thread then finds the gateways and meshes that count each Service,
+waits until the kill's last requests have been scraped, and stores the counts in the *intent*, the
+kill's record in chaosd's ledger. :mod:`chaosd.evidence.traffic_rule` judges them later.
 
 Errors reach Prometheus late, and they can decide the result. So the record first says that counts
 are due, and all outputs wait for them, unless the kill has already failed. If nothing counts the
@@ -17,7 +22,7 @@ from msgspec.structs import replace
 from chaosd.api_client.api import Api
 from chaosd.calls import CallFailed
 from chaosd.config.model import Prometheus
-from chaosd.evidence.traffic_rule import Level, judge_traffic
+from chaosd.evidence.traffic_rule import has_harm
 from chaosd.history.answer import KnownKills, newest_kills
 from chaosd.history.records import Kill
 from chaosd.history.store import HistoryStore
@@ -30,17 +35,17 @@ from chaosd.ledger.store import LedgerStore
 from chaosd.ledger.traffic import AFTER, LATE, MAX_DUE, Counted, SourceCounts
 from chaosd.measure.client.dial import Start
 from chaosd.measure.timing import to_boot
-from chaosd.measure.traffic.cost import excused_seconds, is_mixed_with_another_kill
+from chaosd.measure.traffic.cost import excused_seconds
 from chaosd.measure.traffic.count import Window, count_service
 from chaosd.measure.traffic.earlier import find_earlier_harm, time_earlier_kills
 from chaosd.measure.traffic.namesakes import Namesakes
-from chaosd.measure.traffic.other_kills import with_other_kills
-from chaosd.measure.traffic.store import MAX_SCRAPE, InDoubtError, RequestCounter, Store
+from chaosd.measure.traffic.other_kills import is_mixed_with_another_kill, with_other_kills
+from chaosd.measure.traffic.store import MAX_SCRAPE_SECONDS, InDoubtError, RequestCounter, Store
 
-_INGESTION = 5.0
-"""Seconds until a sample can be queried, also in a remote store."""
-_QUERY_SECONDS = 60.0
-"""How long the outputs wait for the queries of one kill."""
+_INGESTION_SECONDS = 5.0
+"""How long it takes until a sample can be queried, also in a remote store."""
+_MAX_WAIT_SECONDS = max(AFTER, LATE + MAX_SCRAPE_SECONDS) + 60.0
+"""How long the outputs wait for the counts: the longest counted time, and a minute for queries."""
 _POLL_SECONDS = 15.0
 
 
@@ -60,26 +65,26 @@ class Process(Protocol):
         """The records of earlier kills."""
 
     def showed(self, intent_id: str, shown: Shown) -> None:
-        """Record what a kill showed."""
+        """Add measurements to a kill's intent in the ledger."""
 
 
 class HitService(Struct, frozen=True):
-    """The Service of a workload that lost its first pod at ``since``, on the boot clock.
-
-    ``ports`` are the names of its ports. ``emptied``: it was seen without a ready endpoint.
-    ``pods`` shared its requests.
-    """
+    """The Service of a workload that a kill hit."""
 
     workload: WorkloadKey
     name: str
     since: float
+    """When the workload's first pod was hit, on the boot clock (seconds that never jump)."""
     ports: Sequence[str] = ()
+    """The names of the Service's ports."""
     emptied: bool = False
+    """Whether the Service was seen without a ready endpoint."""
     pods: int = 1
+    """How many pods shared its requests."""
 
 
 def find_prometheus(process: Process) -> Prometheus | None:
-    """Return the configured server, if there is one."""
+    """Return the configured Prometheus, if there is one."""
     configuration = process.loaded.configuration
     return configuration.prometheus if configuration else None
 
@@ -90,16 +95,17 @@ def read_intents(process: Process) -> dict[str, Intent]:
     return {intent.id: intent for intent in last.ledger.all_intents()} if last else {}
 
 
-class _Counters(Struct, frozen=True):
-    """What counts a ``service``, whose test requests ended ``sampled`` seconds after its kill."""
+class _Target(Struct, frozen=True):
+    """A Service to count, with the counters that gateways and meshes have for it."""
 
     service: HitService
     counters: Sequence[RequestCounter]
-    sampled: float
+    sampled_seconds: float
+    """For how long after the kill chaosd's own test requests went on."""
 
 
 class RealTraffic:
-    """Asks Prometheus, if there is one. ``start`` runs something on a thread of its own."""
+    """Counts the real requests of each kill. ``start`` runs a function on a thread of its own."""
 
     def __init__(self, process: Process, api: Api, start: Start) -> None:
         self._process = process
@@ -108,119 +114,124 @@ class RealTraffic:
         self._start = start
 
     def store_and_count(self, intent: Intent, shown: Shown, services: Sequence[HitService]) -> None:
-        """Record what a kill's samples showed, and have the requests to its ``services`` counted.
-
-        One write does both, or a reader could take the samples alone for the result.
-        """
+        """Store what chaosd's own samples have ``shown``, and start counting the real requests."""
         server = find_prometheus(self._process)
         if server is None or not services:
             self._process.showed(intent.id, shown)
             return
         now = self._clock.boot()
-        give_up_at = now + max(AFTER, LATE + MAX_SCRAPE) + _QUERY_SECONDS
-        due = round(give_up_at - to_boot(self._clock, intent.reserved_at))
-        awaited = Counted(due=min(max(1, due), MAX_DUE))  # the clock may have jumped since the kill
+        due = round(now + _MAX_WAIT_SECONDS - to_boot(self._clock, intent.reserved_at))
+        # The clock may have jumped since the kill, so keep the number in the ledger's range.
+        awaited = Counted(due=min(max(1, due), MAX_DUE))
         traffic = {str(service.workload): awaited for service in services}
+        # One write stores the samples and says that counts are due. With two, a reader could take
+        # the samples alone for the result.
         self._process.showed(intent.id, replace(shown, traffic=traffic))
-        self._start(partial(self._follow, intent.id, services, server, now, give_up_at))
+        self._start(partial(self._count_and_store, intent.id, services, server, now))
 
-    def _follow(
-        self,
-        intent_id: str,
-        services: Sequence[HitService],
-        server: Prometheus,
-        sampled_at: float,
-        give_up_at: float,
+    def _count_and_store(
+        self, intent_id: str, services: Sequence[HitService], server: Prometheus, sampled_at: float
     ) -> None:
+        """Store each workload's counts, or why there are none. ``sampled_at`` is a boot time."""
+        # Each workload gets an entry even if nothing counts it, because that ends the wait.
+        traffic = {str(service.workload): Counted() for service in services}
         with closing(Client()) as client:
-            traffic = self._count(intent_id, services, client, server, sampled_at)
-        if self._clock.boot() < give_up_at:  # afterwards, the result has been published
+            try:
+                namesakes = Namesakes(self._api, Store(client, server))
+                targets = []
+                for service in services:
+                    namespace = service.workload.namespace
+                    counters = namesakes.find_counters(namespace, service.name, service.ports)
+                    if counters:
+                        targets.append(_Target(service, counters, sampled_at - service.since))
+                traffic |= self._wait_and_count(intent_id, targets, client, server)
+            except (InDoubtError, CallFailed) as error:
+                is_doubt = isinstance(error, InDoubtError)
+                why = str(error) if is_doubt else "chaosd could not query Prometheus"
+                traffic = dict.fromkeys(traffic, Counted((SourceCounts("Prometheus", why=why),)))
+        # Afterwards, the result has been published without the counts, and must not change.
+        if self._clock.boot() < sampled_at + _MAX_WAIT_SECONDS:
             self._process.showed(intent_id, Shown(traffic=traffic))
 
-    def _count(
-        self,
-        intent_id: str,
-        services: Sequence[HitService],
-        client: Client,
-        server: Prometheus,
-        sampled_at: float,
-    ) -> dict[str, Counted]:
-        """Return figures for each workload, or why there are none."""
-        nothing = {str(service.workload): Counted() for service in services}
-        try:
-            names = Namesakes(self._api, Store(client, server))
-            lookups = [_find_counters(names, service, sampled_at) for service in services]
-            counted = [each for each in lookups if each.counters]
-            return nothing | self._wait_and_count(intent_id, counted, client, server)
-        except InDoubtError as doubt:
-            why = str(doubt)
-        except CallFailed:
-            why = "chaosd could not query Prometheus"
-        return dict.fromkeys(nothing, Counted((SourceCounts("Prometheus", why=why),)))
-
     def _wait_and_count(
-        self, intent_id: str, found: Sequence[_Counters], client: Client, server: Prometheus
+        self, intent_id: str, targets: Sequence[_Target], client: Client, server: Prometheus
     ) -> dict[str, Counted]:
+        """Wait until Prometheus has all requests of the kill, and return them by workload."""
         clock = self._clock
         while True:
-            # The verdict, or the outage that a witness saw, may come meanwhile.
+            # The recovery, or an outage that the owner's own client saw, may be stored meanwhile.
+            # Both change for how long to count, so the windows are chosen again at each pass.
             intents = read_intents(self._process)
-            if not found or (intent := intents.get(intent_id)) is None:
+            intent = intents.get(intent_id)
+            if not targets or intent is None:
                 return {}
-            windows = [_choose_window(intent, each, intents) for each in found]
+            windows = [_choose_window(intent, target, intents) for target in targets]
             ends = [
-                each.service.since + window.seconds(each.counters)
-                for each, window in zip(found, windows, strict=True)
+                target.service.since + window.end_seconds(target.counters)
+                for target, window in zip(targets, windows, strict=True)
             ]
-            if (left := max(ends) + _INGESTION - clock.boot()) <= 0:
+            seconds_left = max(ends) + _INGESTION_SECONDS - clock.boot()
+            if seconds_left <= 0:
                 break
-            Event().wait(clock.real(min(left, _POLL_SECONDS)))
+            Event().wait(clock.real(min(seconds_left, _POLL_SECONDS)))
+
         traffic = {}
-        for each, window, end in zip(found, windows, ends, strict=True):
-            service, name = each.service, str(each.service.workload)
-            store = Store(client, server, clock.real(clock.boot() - end))
+        for target, window, end in zip(targets, windows, ends, strict=True):
+            service = target.service
+            workload = str(service.workload)
+            # Each Service is counted as of the end of its own window.
+            store = Store(client, server, seconds_ago=clock.real(clock.boot() - end))
             counted = Counted(
-                count_service(store, each.counters, window),
-                excused_seconds(intent, name),
-                service.emptied,
-                is_mixed_with_another_kill(intent, name, intents.values()),
+                sources=count_service(store, target.counters, window),
+                unavoidable=excused_seconds(intent, workload),
+                was_emptied=service.emptied,
+                has_other_kill=is_mixed_with_another_kill(intent, workload, intents.values()),
                 pods=max(1, service.pods),
             )
             counted = with_other_kills(counted, intent, service.workload, intents.values())
-            is_own = name == intent.workload
-            traffic[name] = self._with_earlier_harm(intent, counted) if is_own else counted
+            # Real traffic can only fail the workload that the kill was aimed at, not a drained one.
+            if workload == intent.workload:
+                counted = self._with_earlier_harm(intent, counted)
+            traffic[workload] = counted
         return traffic
 
     def _with_earlier_harm(self, intent: Intent, counted: Counted) -> Counted:
-        """Note whether the last such kill did harm too, so that this record alone has a result."""
-        reading, kill, last = judge_traffic(counted), Kill.of(intent), self._process.store.last
-        if not (reading and reading.level is Level.HARM and kill and last):
+        """Add to counts that show harm whether the last such kill did harm too.
+
+        Only repeated harm fails a kill. The answer is stored, so that this record alone has a
+        result, even after the earlier one has expired.
+        """
+        kill = Kill.of(intent)
+        last_read = self._process.store.last
+        if not (has_harm(counted) and kill and last_read):
             return counted
-        recent, withdrawals = newest_kills(last.ledger), last.ledger.withdrawals(kill.workload)
+        recent = newest_kills(last_read.ledger)
+        withdrawals = last_read.ledger.withdrawals(kill.workload)
         try:
             known = KnownKills(recent, self._process.history.kills(lambda _: None), None)
             earlier = find_earlier_harm(kill, known.all(), withdrawals)
-        except CallFailed:  # the ledger has the newest kills
+        except CallFailed:  # the history can't be read, but the ledger has the newest kills
             earlier = find_earlier_harm(kill, recent.values(), withdrawals)
         if earlier is None:
             return counted
-        suspects = tuple(each for each in counted.suspects if each in earlier.suspects)
+        # A suspect is a workload of another namespace that was killed during the errors. It is
+        # cleared if the harm also came without it.
+        suspects = tuple(suspect for suspect in counted.suspects if suspect in earlier.suspects)
         return replace(counted, follows_harm=True, suspects=suspects)
 
 
-def _find_counters(names: Namesakes, service: HitService, sampled_at: float) -> _Counters:
-    counters = names.find_counters(service.workload.namespace, service.name, service.ports)
-    return _Counters(service, counters, sampled_at - service.since)
-
-
-def _choose_window(intent: Intent, found: _Counters, intents: Mapping[str, Intent]) -> Window:
-    name = str(found.service.workload)
-    earlier = time_earlier_kills(intent, name, intents.values())
-    if excused_seconds(intent, name):
-        return Window(None, earlier)
-    settled = found.sampled  # test requests go on until the old pod is gone and the new one Ready
-    if name == intent.workload and intent.recovery_seconds is not None:
-        moments = intent.shown.moments.get(name)
-        ended = moments.ended if moments and moments.ended else 0.0
-        settled = min(settled, max(intent.recovery_seconds, ended))
-    return Window(settled, earlier)
+def _choose_window(intent: Intent, target: _Target, intents: Mapping[str, Intent]) -> Window:
+    """Decide which requests to a Service belong to the kill, by what is known of it so far."""
+    workload = str(target.service.workload)
+    earlier_kills = time_earlier_kills(intent, workload, intents.values())
+    # A kill that must cost errors is counted for a fixed time.
+    if excused_seconds(intent, workload):
+        return Window(None, earlier_kills)
+    # Any other is counted until the old pod is gone and the new one Ready. Test requests go on at
+    # least that long. For the workload that the kill was aimed at, the exact times may be known.
+    settled_seconds = target.sampled_seconds
+    if workload == intent.workload and intent.recovery_seconds is not None:
+        moments = intent.shown.moments.get(workload)
+        old_pod_ended = moments.ended if moments and moments.ended else 0.0
+        settled_seconds = min(settled_seconds, max(intent.recovery_seconds, old_pod_ended))
+    return Window(settled_seconds, earlier_kills)

@@ -1,0 +1,106 @@
+"""The sentences about the errors that real clients got in a kill, and the suggested fixes.
+
+For example: "users got 37 errors in 1,100 requests in the 110 s after the kill, as Traefik counts
+them; there were none before".
+
+The figures are the ``counts`` of one *source*, a gateway or mesh. A ``Reading`` adds what they
+mean, and any ``doubt`` that keeps them from blaming or clearing the workload.
+:mod:`chaosd.evidence.traffic_findings` chooses among these sentences. Nothing is decided here.
+"""
+
+import math
+
+from chaosd.evidence.traffic_rule import Doubt, Reading
+from chaosd.ledger.traffic import Counted, SourceCounts
+
+FIX_STOP = (
+    "Let the old pod finish its requests: add a preStop sleep of 10 s, and exit gracefully on"
+    " SIGTERM. The errors came as it stopped."
+)
+FIX_START = (
+    "Make the readiness probe fail until the pod can serve real requests. The errors came as the"
+    " new pod started, after the old one had gone."
+)
+FIX_CAPACITY = (
+    "Run enough pods that the others can take the load of one. The errors came after the old pod"
+    " had gone, and before the new one was Ready."
+)
+FIX_EITHER = (
+    "Check in your gateway's log which pod failed. If the old one did, add a preStop sleep and exit"
+    " gracefully on SIGTERM. If the new one did, make its readiness probe fail until it can serve."
+)
+FIX_AFTER_OUTAGE = (
+    "Check whether a restarted pod is Ready before it can serve, and whether callers reconnect."
+)
+NO_COUNTS = "it hasn't received Prometheus' counts for a kill"
+_DOUBTS = {
+    Doubt.UNREAD: "{why}",
+    Doubt.UNCLEAR: "no clear result: {figures}",
+    Doubt.COSTS_TOO_LONG: "this kill must cost errors for too long to tell them from others",
+    Doubt.FAILED_BEFORE: "its requests had begun to fail before the kill",
+    Doubt.EMPTIED: "the Service had no ready pod for a while, and {source} doesn't count the"
+    " requests that failed for that reason",
+    Doubt.GAP: "its errors are unknown, because {source} restarted or wasn't scraped after the"
+    " kill",
+    Doubt.NO_BASELINE: "{figures}, but there are under 3 minutes of traffic without a kill to"
+    " compare that with",
+    Doubt.UNANSWERED: "{source} counted no response to {extra:,} requests, so callers may have"
+    " timed out",
+    Doubt.OTHER_KILL: "{figures}, but {other_kill}",
+    Doubt.SHARED: "{figures}, but they may be those of another Service with a similar name",
+}
+
+
+def describe_errors(reading: Reading, counted: Counted) -> str:
+    """Give the errors of a reading that doesn't clear the workload, or else its doubt."""
+    counts = reading.counts
+    if reading.doubt:
+        return _DOUBTS[reading.doubt].format(
+            source=counts.source,
+            why=counts.why,
+            figures=_describe_figures(counts),
+            extra=math.ceil(reading.unanswered_requests),
+            other_kill=name_other_kill(counted, reading),
+        )
+    share = counts.before.share
+    comparison = f"{share:.2%} of requests failed before" if share else "there were none before"
+    if counted.unavoidable:
+        allowance = f"the {counted.unavoidable:.0f} s of errors that this kill may cost"
+        comparison = f"that is more than {allowance}, and {comparison}"
+    return f"{counts.who} got {_describe_figures(counts)}{_note_retries(counts)}; {comparison}"
+
+
+def describe_calm(counts: SourceCounts, counted: Counted) -> str:
+    """Say that real clients got no more errors than usual, or than the kill may cost."""
+    limit = "this kill may cost" if counted.unavoidable else "before"
+    return f"{counts.who} got no more errors than {limit}: {_describe_figures(counts)}"
+
+
+def describe_briefly(counts: SourceCounts) -> str:
+    """Give the errors in a clause for a kill's result, without the comparison."""
+    errors = f"{counts.after.errors:,.0f} errors in {counts.after.total:,.0f} requests"
+    return f"{counts.source} counted {errors} from real {counts.who}{_note_retries(counts)}"
+
+
+def name_other_kill(counted: Counted, reading: Reading | None) -> str | None:
+    """Say which other kill of chaosd may explain the errors; None if there is none."""
+    # Tenants read this, so the record has no name of a workload in another namespace.
+    if counted.suspects:
+        activity = "also testing a workload in another namespace"
+    elif reading and reading.doubt is Doubt.OTHER_KILL:
+        name = counted.other_kill
+        activity = f"also testing {name}" if name else "running a second test"
+    else:
+        return None
+    return f"chaosd was {activity} at that time, which may have caused the errors"
+
+
+def _describe_figures(counts: SourceCounts) -> str:
+    return (
+        f"{counts.after.errors:,.0f} errors in {counts.after.total:,.0f} requests"
+        f" in the {counts.seconds:.0f} s after the kill, as {counts.source} counts them"
+    )
+
+
+def _note_retries(counts: SourceCounts) -> str:
+    return " (including attempts that it retried)" if counts.has_retries else ""
