@@ -1,5 +1,7 @@
-"""What follows a kill besides its recovery.
+"""Measures what follows a kill, besides the recovery of the workload that was hit.
 
-Read ``watch`` first: it times the ``failover`` and compares ``bystanders``. ``etcd_cost`` adds up
-the samples of an etcd cluster.
+- ``watch`` is the loop that runs the next two for each kill, and stores the results. Read it first.
+- ``failover`` times how long a workload needs to replace a leader that was killed.
+- ``bystanders`` finds other workloads whose pods restarted or lost readiness at the same time.
+- ``etcd_cost`` adds up for how long an etcd cluster had no leader, or answered no read.
 """

@@ -1,10 +1,17 @@
-"""Read the pods of other workloads before and after a kill, and compare them.
+"""Finds *bystanders*: workloads that a kill didn't hit, but that restarted or lost readiness.
 
-Events are no substitute: the kubelet stops counting a pod's failed probes after about 25.
+For example, chaosd evicts a database's pod, and a frontend whose liveness probe calls the database
+restarts. The loop that follows each kill calls :func:`read_before` right before it,
+:func:`read_after` a while after the recovery, and then :func:`compare`. The result is stored in the
+*intent*, the kill's record. :mod:`chaosd.evidence.cascades` decides whether it is more than chance.
+
+Pods are compared because Events are no substitute: the kubelet stops counting a pod's failed probes
+after about 25. Only *calm* pods are watched, which were Ready and unchanged for a minute before the
+kill. Jobs, workloads that are rolling out or scaling, victims of any kill, and pods on a rebooted
+node are ignored.
 
 It reads the victims' namespaces, then those with the opt-in label and, for the control plane,
-``kube-system``. Unread namespaces are not measured. Jobs, workloads that are rolling out or
-scaling, victims of any kill, and pods on a rebooted node are ignored.
+``kube-system``. Unread namespaces are not measured.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
@@ -29,10 +36,11 @@ from chaosd.victims.workloads import BARE, read_workload, workload_of
 CALM = timedelta(minutes=1)
 """For how long before a kill a pod must have been Ready, without a restart, to be watched."""
 MAX_NAMESPACES = 20
+"""How many namespaces one snapshot reads."""
 MAX_PODS = 2000
-"""In all namespaces together."""
+"""How many pods one snapshot reads, in all namespaces together."""
 _MAX_DELAY = timedelta(seconds=10)
-"""A first read that ends later after the reservation may already show what the kill did."""
+"""A first read that ends later after the kill's start may already show what the kill did."""
 _REVISION_LABELS = ("pod-template-hash", "controller-revision-hash")
 
 
@@ -43,9 +51,10 @@ class PodState(Struct, frozen=True, gc=False):
     is_ready: bool
     ready_since: datetime | None
     restarts: int
-    changed: datetime
+    changed_at: datetime
     """When it was created, last changed its readiness, or last started a container."""
     revision: tuple[str | None, ...]
+    """The labels that say from which version of its workload's template it was made."""
     images: tuple[str, ...]
     is_deleting: bool
 
@@ -60,6 +69,7 @@ class Snapshot(Struct, frozen=True):
     namespaces: tuple[str, ...] = ()
     workloads: Workloads = {}
     gaps: tuple[str, ...] = ()
+    """In a few words each, why namespaces are missing."""
 
 
 class Victims(Struct, frozen=True):
@@ -67,57 +77,37 @@ class Victims(Struct, frozen=True):
 
     workloads: Collection[str]
     uids: Collection[str]
-    machines: Collection[str]
+    """The UIDs of the objects that were killed."""
+    nodes: Collection[str]
+    """The nodes that were rebooted or terminated."""
 
     @classmethod
     def around(cls, intent: Intent, others: Iterable[Intent]) -> Victims:
-        """The victims of a kill, and of the other kills that were open during it."""
-        kills = [intent, *(other for other in others if _overlaps(other, intent))]
+        """Collect the victims of a kill, and of all other kills that hadn't ended before it."""
+        kills = [intent]
+        for other in others:
+            was_over = other.closed_at is not None and other.closed_at < intent.reserved_at
+            touched_nothing = other.dry_run or other.result in (Result.REFUSED, Result.FAILED)
+            if not (was_over or touched_nothing):
+                kills.append(other)
         return cls(
             workloads={name for kill in kills for name in (*kill.struck, *kill.took, *kill.uids)},
             uids={kill.victim.uid for kill in kills},
-            machines={kill.victim.name for kill in kills if kill.machine_struck},
+            nodes={kill.victim.name for kill in kills if kill.machine_struck},
         )
 
-    def include(self, key: WorkloadKey, uids: Iterable[str]) -> bool:
-        """Whether the workload with these pods is one of them."""
-        return str(key) in self.workloads or any(uid in self.uids for uid in uids)
-
-
-def _overlaps(other: Intent, intent: Intent) -> bool:
-    is_over = other.closed_at is not None and other.closed_at < intent.reserved_at
-    return not (is_over or other.dry_run or other.result in (Result.REFUSED, Result.FAILED))
+    def has_workload(self, key: WorkloadKey, pod_uids: Iterable[str]) -> bool:
+        """Whether a workload, or any of its pods, is among the victims."""
+        return str(key) in self.workloads or any(uid in self.uids for uid in pod_uids)
 
 
 class Calm(Struct, frozen=True):
-    """The pods of a workload that is watched, and for how many seconds none had changed."""
+    """A workload whose pods were all calm before a kill."""
 
     uids: frozenset[str]
+    """The UIDs of its pods."""
     seconds: int
-
-
-def find_calm(before: Snapshot, victims: Victims, killed_at: datetime) -> dict[WorkloadKey, Calm]:
-    """The workloads whose pods were all calm before a kill, and were all left alone by it."""
-    return {
-        key: Calm(frozenset(pods), _calm_seconds(pods.values(), killed_at))
-        for key, pods in before.workloads.items()
-        if not victims.include(key, pods) and not _is_changing(pods, pods)
-        if all(
-            _is_calm(pod, killed_at) and pod.node not in victims.machines for pod in pods.values()
-        )
-    }
-
-
-def with_errors(bystanders: Bystanders, failing: Iterable[Hurt], counted: int) -> Bystanders:
-    """Add the workloads whose real requests failed, of the ``counted`` ones."""
-    hurt = {fall.workload: fall for fall in bystanders.hurt}
-    for fall in failing:
-        hurt[fall.workload] = replace(hurt.get(fall.workload, fall), errors=fall.errors)
-    named = tuple(hurt.values())
-    # Those beyond the limit have no names, so a workload may be among both.
-    more = max(bystanders.more, len(named[MAX_HURT:]))
-    counted = min(counted, bystanders.watched)
-    return replace(bystanders, hurt=named[:MAX_HURT], more=more, counted=counted)
+    """For how long none of them had changed."""
 
 
 def compare(
@@ -128,21 +118,24 @@ def compare(
     hurt = []
     for key, old in before.workloads.items():
         new = after.workloads.get(key, {})
-        is_victim = victims.include(key, old)
+        is_victim = victims.has_workload(key, old)
         calm_pods = [
             (pod, new[uid])
             for uid, pod in old.items()
-            if uid in new and _is_calm(pod, killed_at) and pod.node not in victims.machines
+            if uid in new and _is_calm(pod, victims, killed_at)
         ]
+        # Each of these has another explanation for its trouble.
         if is_victim or not calm_pods or _is_changing(old, new):
             continue
         watched += 1
+        # A pod that is Ready again has lost its readiness in between if it is so since a new time.
         unready = sum(
             not later.is_ready or later.ready_since != pod.ready_since for pod, later in calm_pods
         )
         restarts = sum(max(0, later.restarts - pod.restarts) for pod, later in calm_pods)
         if unready or restarts:
             hurt.append(Hurt(str(key), unready, restarts, _calm_seconds(old.values(), killed_at)))
+    # The record names only a few. After the longest calm, trouble is least likely to be chance.
     hurt.sort(key=lambda workload: (-workload.calm, workload.workload))
     return Bystanders(
         watched=watched,
@@ -153,12 +146,41 @@ def compare(
     )
 
 
-def _is_calm(pod: PodState, killed_at: datetime) -> bool:
-    return pod.is_ready and pod.changed <= killed_at - CALM
+def find_calm(before: Snapshot, victims: Victims, killed_at: datetime) -> dict[WorkloadKey, Calm]:
+    """Return the workloads whose pods were all calm before a kill, and were all left alone by it.
+
+    Their real requests are counted some minutes later, if Prometheus is configured.
+    """
+    calm = {}
+    for key, pods in before.workloads.items():
+        # Compared with itself, a snapshot shows only a rollout or deletion that was under way.
+        if victims.has_workload(key, pods) or _is_changing(pods, pods):
+            continue
+        if all(_is_calm(pod, victims, killed_at) for pod in pods.values()):
+            calm[key] = Calm(frozenset(pods), _calm_seconds(pods.values(), killed_at))
+    return calm
+
+
+def with_errors(bystanders: Bystanders, failing: Iterable[Hurt], counted: int) -> Bystanders:
+    """Add to a comparison the workloads whose real requests failed, of ``counted`` workloads."""
+    hurt_by_name = {hurt.workload: hurt for hurt in bystanders.hurt}
+    for hurt in failing:
+        known = hurt_by_name.get(hurt.workload, hurt)
+        hurt_by_name[hurt.workload] = replace(known, errors=hurt.errors)
+    all_hurt = tuple(hurt_by_name.values())
+    # The workloads beyond the limit have no names, so the two numbers may count the same ones.
+    more = max(bystanders.more, len(all_hurt[MAX_HURT:]))
+    counted = min(counted, bystanders.watched)
+    return replace(bystanders, hurt=all_hurt[:MAX_HURT], more=more, counted=counted)
+
+
+def _is_calm(pod: PodState, victims: Victims, killed_at: datetime) -> bool:
+    """Whether a pod was Ready and unchanged before the kill, on a node that chaosd left running."""
+    return pod.is_ready and pod.changed_at <= killed_at - CALM and pod.node not in victims.nodes
 
 
 def _is_changing(old: Mapping[str, PodState], new: Mapping[str, PodState]) -> bool:
-    """Whether pods came, went or got another image, as in a rollout or while it is scaled."""
+    """Whether a workload's pods came, went or got another image, as in a rollout or a scaling."""
     return (
         old.keys() != new.keys()
         or len({pod.revision for pod in old.values()}) > 1
@@ -167,25 +189,27 @@ def _is_changing(old: Mapping[str, PodState], new: Mapping[str, PodState]) -> bo
 
 
 def _calm_seconds(pods: Collection[PodState], killed_at: datetime) -> int:
-    """For how long nothing had happened to any pod of a workload, also to those not watched."""
+    """Return for how long before a kill nothing had happened to any of a workload's pods."""
     if not all(pod.is_ready for pod in pods):
         return 0
-    return max(0, int((killed_at - max(pod.changed for pod in pods)).total_seconds()))
+    return max(0, int((killed_at - max(pod.changed_at for pod in pods)).total_seconds()))
 
 
 def read_before(
     reads: ClusterClient, configuration: Configuration, intent: Intent, now: Callable[[], datetime]
 ) -> Snapshot:
-    """Read the victim's namespaces first, and then those that opted in. Never raises."""
+    """Read the pods of other workloads as a kill begins. A failed read only becomes a gap."""
     reader = _Reader(reads)
     try:
-        for number, namespace in enumerate(_namespaces(reads, configuration, intent)):
+        for number, namespace in enumerate(_choose_namespaces(reads, configuration, intent)):
             if number == MAX_NAMESPACES:
                 reader.gaps.append(f"only {MAX_NAMESPACES} namespaces are watched")
                 break
             has_room = reader.add(namespace)
+            # The kill doesn't wait for this read, which may therefore come too late.
             if now() > intent.reserved_at + _MAX_DELAY:
-                reader.drop(namespace, f"reading took too long, from namespace {namespace} on")
+                reader.namespaces.pop(namespace, None)
+                reader.gaps.append(f"reading took too long, from namespace {namespace} on")
                 break
             if not has_room:
                 break
@@ -197,7 +221,7 @@ def read_before(
 
 
 def read_after(reads: ClusterClient, before: Snapshot) -> Snapshot:
-    """Read the same namespaces again. Never raises."""
+    """Read the namespaces of an earlier snapshot again. A failed read only becomes a gap."""
     reader = _Reader(reads)
     for namespace in before.namespaces:
         if not reader.add(namespace):
@@ -214,33 +238,36 @@ def with_owners(reads: ClusterClient, bystanders: Bystanders) -> Bystanders:
     for hurt in bystanders.hurt:
         key = WorkloadKey.parse(hurt.workload)
         revision = None
-        with suppress(CallFailed):
+        with suppress(CallFailed):  # it was hurt all the same, so it stays under its old name
             if key.kind in PARTS and (owner := reads.part_owner(key)):
                 key = owner.key(key.namespace)
             members = read_workload(reads, key)
-            if members and (read := revision_of(members.workload)).setup:
-                revision = (read.release, read.setup, read.stable_setup)
+            current = revision_of(members.workload) if members else None
+            if current and current.setup:
+                revision = (current.release, current.setup, current.stable_setup)
         named.append(replace(hurt, workload=str(key), revision=revision))
     return replace(bystanders, hurt=tuple(named))
 
 
-def _namespaces(
+def _choose_namespaces(
     reads: ClusterClient, configuration: Configuration, intent: Intent
 ) -> Iterator[str]:
-    """The namespaces to watch, each once. Those of a node are where it runs workloads."""
+    """Yield the namespaces to watch, each once. The limits cut off the last ones."""
     if intent.target is TargetKind.CONTROL_PLANE:
         # Its clients are everywhere, and the DaemonSets of kube-system could use up the limit.
         last = intent.victim.namespace
-        yield from (name for name in _opted_in(reads, configuration) if name != last)
+        yield from (name for name in _list_opted_in(reads, configuration) if name != last)
         yield last
         return
+    # A node has no namespace, so those of the workloads on it come first.
     affected = (WorkloadKey.parse(name) for name in (intent.workload, *intent.workloads))
     own = dict.fromkeys((intent.victim.namespace, *sorted(key.namespace for key in affected)))
     yield from filter(None, own)
-    yield from (name for name in _opted_in(reads, configuration) if name not in own)
+    yield from (name for name in _list_opted_in(reads, configuration) if name not in own)
 
 
-def _opted_in(reads: ClusterClient, configuration: Configuration) -> Iterator[str]:
+def _list_opted_in(reads: ClusterClient, configuration: Configuration) -> Iterator[str]:
+    """Yield the namespaces with the opt-in label, among those that chaosd is confined to."""
     opt_in = configuration.opt_in
     if configuration.namespaces is None:
         for page in reads.namespaces(f"{opt_in.label}={opt_in.value}"):
@@ -278,10 +305,6 @@ class _Reader:
             self.namespaces[namespace] = workloads
         return True
 
-    def drop(self, namespace: str, why: str) -> None:
-        self.namespaces.pop(namespace, None)
-        self.gaps.append(why)
-
     def snapshot(self) -> Snapshot:
         workloads = {key: pods for part in self.namespaces.values() for key, pods in part.items()}
         return Snapshot(tuple(self.namespaces), workloads, tuple(self.gaps))
@@ -292,13 +315,14 @@ def _describe_failure(error: CallFailed) -> str:
 
 
 def _is_watched(pod: Pod) -> bool:
-    """A Job's pods stop being Ready whenever they finish."""
-    is_own = HELPER_LABEL in pod.labels or CHAOSD_LABEL in pod.labels.items()
-    return not (is_own or pod.finished or pod.has_odd_owner or workload_of(pod).kind == "Job")
+    """Whether a pod belongs to a workload that should stay Ready, other than chaosd itself."""
+    is_chaosd = HELPER_LABEL in pod.labels or CHAOSD_LABEL in pod.labels.items()
+    # A Job's pods stop being Ready whenever they finish.
+    return not (is_chaosd or pod.finished or pod.has_odd_owner or workload_of(pod).kind == "Job")
 
 
 def _key_of(pod: Pod) -> WorkloadKey:
-    """The owner of a static pod is its node, which is no workload."""
+    """Return a pod's workload. A static pod stands for itself, because its owner is its node."""
     return WorkloadKey(pod.namespace, BARE, pod.name) if pod.mirror else workload_of(pod)
 
 
@@ -308,7 +332,7 @@ def _state_of(pod: Pod) -> PodState:
         is_ready=pod.ready,
         ready_since=pod.ready_since,
         restarts=pod.restarts,
-        changed=max(pod.started, pod.ready_since or pod.created),
+        changed_at=max(pod.started, pod.ready_since or pod.created),
         revision=tuple(map(pod.labels.get, _REVISION_LABELS)),
         images=tuple(container.image for container in pod.containers),
         is_deleting=pod.deleting,

@@ -1,6 +1,15 @@
-"""Measure what follows a kill besides its recovery: the failover, and who else was hurt.
+"""Follows each kill to measure two things besides its recovery, and stores them in its record.
 
-This runs on a thread of its own, so a slow read delays no kill, verdict or undo.
+- If the victim was a workload's leader, the *failover*: how long it took until a pod led again.
+- The *bystanders*: other workloads whose pods restarted or lost readiness. Their pods are read as
+  the kill begins, and again 30 s after its *verdict* (recovered in time, or not).
+
+:meth:`Aftermath.begin` is called right before a kill, and :meth:`Aftermath.step` every few seconds.
+A step finds its work in the *ledger*, the ConfigMap that has a record (an *intent*) of each kill.
+It runs on a thread of its own, so a slow read delays no kill, verdict or undo.
+
+A *placebo run* kills nothing. Its bystanders are compared too, to show how often chance alone would
+blame one.
 """
 
 from collections.abc import Callable, Sequence
@@ -31,7 +40,7 @@ from chaosd.measure.aftermath.bystanders import (
     read_before,
     with_owners,
 )
-from chaosd.measure.aftermath.failover import Reading, Watched, follow_failover, unmeasured
+from chaosd.measure.aftermath.failover import Memory, Reading, follow_failover, unmeasured
 from chaosd.measure.traffic.bystanders import BystanderTraffic
 from chaosd.reasons import Code, Reason
 from chaosd.text import clipped
@@ -44,6 +53,7 @@ from chaosd.victims.workloads import read_workload
 SETTLE = timedelta(seconds=30)
 """How long after the verdict other workloads are read again. Their probes fail with a delay."""
 _BUSY_POLL_SECONDS = 1.0
+"""The time between two steps while a failover is being timed."""
 _IDLE_POLL_SECONDS = 3.0
 _MAX_DELAY = timedelta(minutes=1)
 """A second read that is later than this would show other trouble too."""
@@ -63,11 +73,13 @@ class Aftermath:
         self._context = context
         self._reads = reads
         self._start = start
-        self._before: dict[str, tuple[Intent, Snapshot]] = {}  # other threads add to it
-        self._watched: dict[str, Watched] = {}
+        # All of these are by the intent's id. Other threads add to the first.
+        self._first_reads: dict[str, tuple[Intent, Snapshot]] = {}
+        self._open_failovers: dict[str, Memory] = {}
         # Results are kept until the ledger has them, because a write may fail.
-        self._failovers: dict[str, Failover] = {}
-        self._bystanders: dict[str, Bystanders] = {}
+        self._unstored_failovers: dict[str, Failover] = {}
+        self._unstored_bystanders: dict[str, Bystanders] = {}
+        # The bystanders whose real requests are yet to be counted.
         self._calm: dict[str, dict[WorkloadKey, Calm]] = {}
 
     def begin(self, intent: Intent) -> None:
@@ -77,16 +89,18 @@ class Aftermath:
 
     def _read_before(self, configuration: Configuration, intent: Intent) -> None:
         snapshot = read_before(self._reads, configuration, intent, self._context.clock.now)
-        self._before[intent.id] = (intent, snapshot)
+        self._first_reads[intent.id] = (intent, snapshot)
 
     def step(self) -> datetime:
         """Measure what is due, and write it to the ledger. Returns when to run again."""
         context = self._context
         current = context.current
+        # Only the chaosd process that leads may write, and times need a clock that can be trusted.
         if current is None or not context.leading or context.clock.doubt():
             return context.after(_IDLE_POLL_SECONDS)
         ledger = current.ledger
         now = context.clock.now()
+        # An abridged intent has lost its measurements, because the ledger was full.
         kills = [
             intent
             for intent in ledger.all_intents()
@@ -96,97 +110,106 @@ class Aftermath:
         self._compare_bystanders(kills, ledger, now)
         self._count_requests(kills)
         self._end_first_reads(ledger, now)
-        return context.after(_BUSY_POLL_SECONDS if self._watched else _IDLE_POLL_SECONDS)
+        return context.after(_BUSY_POLL_SECONDS if self._open_failovers else _IDLE_POLL_SECONDS)
 
     def _follow_failovers(self, kills: list[Intent]) -> None:
-        watched = {}
-        results = {}
+        """Take one more reading of each failover that isn't stored, and store those that ended."""
+        still_open = {}
+        ended = {}
         for intent in kills:
             role = intent.role
             if role is None or not role.is_leader or intent.shown.failover:
                 continue
-            state = self._failovers.get(intent.id) or self._read_failover(intent, role)
-            if isinstance(state, Watched):
-                watched[intent.id] = state
+            state = self._unstored_failovers.get(intent.id) or self._read_failover(intent, role)
+            if isinstance(state, Memory):
+                still_open[intent.id] = state
             else:
-                results[intent.id] = state
+                ended[intent.id] = state
                 self._context.showed(intent.id, Shown(failover=state))
-        self._watched = watched
-        self._failovers = results
+        self._open_failovers = still_open
+        self._unstored_failovers = ended
 
-    def _read_failover(self, intent: Intent, role: Role) -> Failover | Watched:
+    def _read_failover(self, intent: Intent, role: Role) -> Failover | Memory:
+        """Read who leads. Returns the final result, or else what to remember for the next step."""
         clock = self._context.clock
-        watched = self._watched.get(intent.id, Watched())
+        memory = self._open_failovers.get(intent.id, Memory())
         try:
-            # The Lease first: its holder is then among the pods.
+            # The Lease is read first, so that its holder is among the pods.
             namespace = intent.victim.namespace
             lease = read_lease(self._reads, namespace, role.lease) if role.lease else None
             pods = self._read_pods(intent)
         except CallFailed as error:
+            # Until the kill's deadline, the next step tries again.
             if clock.now() <= intent.recover_by:
-                return watched
+                return memory
             return unmeasured(role, clipped(failed_call_reason(error).detail, 200))
         if isinstance(pods, Reason):
             return unmeasured(role, pods.detail)
-        reading = Reading(clock.now(), pods, lease)
-        return follow_failover(intent, role, watched, reading)
+        return follow_failover(intent, role, memory, Reading(clock.now(), pods, lease))
 
     def _read_pods(self, intent: Intent) -> Sequence[Pod] | Reason:
-        """The pods that may lead, or why they are unknown."""
+        """Return the pods that may lead, or why they are unknown. Raises CallFailed."""
         key = WorkloadKey.parse(intent.workload)
         if intent.target is TargetKind.CONTROL_PLANE:
             return read_instance_pods(self._reads, key.name)
-        drawn = read_workload(self._reads, key)
-        if drawn is None or ended_reason(drawn.workload, drawn.workload.desired):
+        members = read_workload(self._reads, key)
+        if members is None or ended_reason(members.workload, members.workload.desired):
             return Reason(Code.GONE, "the workload no longer runs")
-        siblings = read_siblings(self._reads, drawn)
-        return siblings if isinstance(siblings, Reason) else pods_of(drawn, *siblings)
+        siblings = read_siblings(self._reads, members)
+        return siblings if isinstance(siblings, Reason) else pods_of(members, *siblings)
 
     def _compare_bystanders(self, kills: list[Intent], ledger: Ledger, now: datetime) -> None:
+        """Compare the other workloads of each kill for which that is due, and store the result."""
         results = {}
         for intent in kills:
+            # PROBED after its deadline, the intent may have been copied to the history already.
             if intent.shown.bystanders or now > intent.recover_by + PROBED:
-                continue  # by then, the history may have copied the intent
+                continue
             due = min(intent.verdict_at or intent.recover_by, intent.recover_by) + SETTLE
             if now >= due:
-                result = self._bystanders.get(intent.id) or self._compare(intent, ledger, due)
-                results[intent.id] = result
-                self._context.showed(intent.id, Shown(bystanders=result))
-        self._bystanders = results
+                result = self._unstored_bystanders.get(intent.id)
+                results[intent.id] = result or self._compare(intent, ledger, due)
+                self._context.showed(intent.id, Shown(bystanders=results[intent.id]))
+        self._unstored_bystanders = results
 
     def _compare(self, intent: Intent, ledger: Ledger, due: datetime) -> Bystanders:
+        """Read the other workloads again, and compare them with the first read, which is spent."""
         clock = self._context.clock
-        _, before = self._before.pop(intent.id, (None, None))
+        _, before = self._first_reads.pop(intent.id, (None, None))
         if before is None:
             return Bystanders(why="chaosd restarted, or could not read them before the kill")
         after = read_after(self._reads, before)
         if clock.now() > due + _MAX_DELAY:
             return Bystanders(why="chaosd could not read them again in time")
         victims = Victims.around(intent, ledger.all_intents())
-        result = compare(before, after, victims, intent.reserved_at, clock.now())
-        if result.watched and not intent.placebo:
+        bystanders = compare(before, after, victims, intent.reserved_at, clock.now())
+        if bystanders.watched and not intent.placebo:
             self._calm[intent.id] = find_calm(before, victims, intent.reserved_at)
-        return with_owners(self._reads, result)
+        return with_owners(self._reads, bystanders)
 
     def _count_requests(self, kills: list[Intent]) -> None:
-        """Real traffic is added to the comparison, so it waits until the ledger has that."""
+        """Start counting the errors that the bystanders' real clients got, once for each kill."""
         for intent in kills:
+            # The counts are added to the comparison, so they wait until the ledger has that.
             if self._traffic and intent.shown.bystanders and intent.id in self._calm:
                 self._traffic.count_bystanders(intent, self._calm[intent.id])
-        self._calm = {key: calm for key, calm in self._calm.items() if key in self._bystanders}
+        waiting = self._unstored_bystanders
+        self._calm = {id_: calm for id_, calm in self._calm.items() if id_ in waiting}
 
     def _end_first_reads(self, ledger: Ledger, now: datetime) -> None:
         """Compare for the placebo runs that are over, and forget the reads that no kill needs."""
-        for intent, _ in list(self._before.values()):
+        for intent, _ in list(self._first_reads.values()):
+            # `placebo` is the seconds after which such a run counts as recovered; 0 for a kill.
             due = intent.reserved_at + timedelta(seconds=intent.placebo) + SETTLE
             if intent.placebo and now >= due:
-                doing = Operation("count placebo run", intent.id)
-                result = self._compare(intent, ledger, due)
-                self._context.try_change(doing, partial(_with_placebo, result))
+                operation = Operation("count placebo run", intent.id)
+                bystanders = self._compare(intent, ledger, due)
+                self._context.try_change(operation, partial(_with_placebo, bystanders))
             elif now > intent.recover_by + PROBED:
-                del self._before[intent.id]
+                del self._first_reads[intent.id]
 
 
 def _with_placebo(bystanders: Bystanders, ledger: Ledger) -> Ledger:
+    """Add the bystanders of a placebo run to the ledger's totals."""
     cascades = count_placebo(ledger.placebos.cascades, bystanders)
     return replace(ledger, placebos=replace(ledger.placebos, cascades=cascades))
