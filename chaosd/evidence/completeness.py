@@ -1,8 +1,13 @@
-"""Decides for how long to wait for a kill's measurements, which come after its verdict.
+"""Decides for how long to wait for a kill's measurements, which come after its *verdict*.
 
-For example, a pod is Ready again after 10 s, but its witness (the owner's test client) is still
-reading its writes back. ``chaosd attempt --verdict`` must not print a result yet. Nor may it wait
-forever if a restart has lost the samples, so each measurement has a time by which it is due.
+The verdict only says whether the pods were Ready again in time. For example, a pod is Ready after
+10 s, but its *witness* (the owner's own client) is still reading its writes back. ``chaosd attempt
+--verdict`` must not print a result yet. Nor may it wait forever if a restart has lost the samples,
+so each measurement has a time by which it is due.
+
+Commands, Events, notifications and metrics ask here before they publish a result. The functions are
+pure. They take the kill's *intent*, its record in chaosd's ledger, whose ``shown`` has the
+measurements that are stored so far.
 """
 
 from datetime import datetime, timedelta
@@ -16,49 +21,57 @@ from chaosd.ledger.ledger import Intent, Ledger, Verdict
 from chaosd.ledger.sampling import Sampling
 from chaosd.ledger.witness_rules import awaited_workloads, read_back_due, revisable_workloads
 
-_AFTERMATH_TIME = timedelta(seconds=45)
-"""This long after a verdict the bystanders are stored."""
-_STORE_TIME = timedelta(seconds=10)
-"""This long after the last reading of a witness, its result is stored."""
+_BYSTANDERS_TIME = timedelta(seconds=45)
+"""This long after a verdict, it is stored which other workloads were hurt."""
+_SHORT_STORE_TIME = timedelta(seconds=10)
+"""This long after the last reading of a witness or a Service, its result is stored."""
 
 
 def complete_by(intent: Intent, *, is_measured: bool = True) -> datetime:
-    """When all measurements of an intent with a verdict are stored, or will never be.
+    """Return by when all measurements of a kill with a verdict are stored, or will never be.
 
-    ``is_measured``: its policy has the Service check, so that is worth waiting for. That
-    counts only if the intent doesn't say whether it is sampled.
+    ``is_measured`` says whether its policy sends test requests to the Service. That is only used
+    if the intent doesn't say so itself.
     """
-    judged_at = intent.verdict_at or intent.recover_by
+    # The ledger was full and has dropped this kill's measurements, so none will come.
     if intent.is_abridged:
         return intent.reserved_at
+    judged_at = intent.verdict_at or intent.recover_by
     shown = intent.shown
     if shown.sampling:
         is_measured = shown.sampling is Sampling.STARTED
-    times = [intent.reserved_at]
-    if intent.verdict and awaited_workloads(intent):  # a loss counts whatever the verdict is
-        times.append(read_back_due(intent) + _STORE_TIME)
+    due_times = [intent.reserved_at]
+    # A witness may find lost data, which counts whatever the verdict is.
+    if intent.verdict and awaited_workloads(intent):
+        due_times.append(read_back_due(intent) + _SHORT_STORE_TIME)
+    # The test requests may have failed before anything interfered.
     if intent.verdict is Verdict.INCONCLUSIVE and is_measured and not shown.has_service_check:
-        times.append(judged_at + _STORE_TIME)  # it may have failed before anything interfered
+        due_times.append(judged_at + _SHORT_STORE_TIME)
+    # A stall of the Kubernetes API may be why chaosd missed the recovery.
     if intent.verdict is Verdict.INCONCLUSIVE and shown.awaits_api_reads:
-        times.append(judged_at + STORE_TIME)  # a stall may be why chaosd missed the recovery
+        due_times.append(judged_at + STORE_TIME)
+    # Without a clear verdict, no other measurement is worth waiting for.
     if intent.verdict not in (Verdict.RECOVERED, Verdict.NOT_RECOVERED):
-        return max(times)
-    if shown.awaits_sampler:  # it follows a pod that is slow to stop, until the deadline
-        times.append(intent.recover_by + STORE_TIME)
-    for check in check_types(kind_of_failure(intent), intent.shown):
+        return max(due_times)
+
+    # The test requests follow a pod that is slow to stop, until the kill's deadline.
+    if shown.awaits_sampler:
+        due_times.append(intent.recover_by + STORE_TIME)
+    for check in check_types(kind_of_failure(intent), shown):
         due = check.stored_by(intent, judged_at, is_sampled=is_measured)
         if due and not check.is_stored(shown):
-            times.append(due)
+            due_times.append(due)
     traffic_due = _traffic_due(intent) if intent.verdict is Verdict.RECOVERED else None
-    # The counts can't undo a failure, so nobody should hear of that later because of them.
+    # The counts of real traffic can't undo a failure, so they must not delay the news of one.
     if traffic_due and assess_intent(intent).outcome is not Outcome.FAILED:
-        times.append(traffic_due)
+        due_times.append(traffic_due)
     if shown.bystanders is None:
-        times.append(judged_at + _AFTERMATH_TIME)
-    return max(times)
+        due_times.append(judged_at + _BYSTANDERS_TIME)
+    return max(due_times)
 
 
 def _traffic_due(intent: Intent) -> datetime | None:
+    """Return by when Prometheus' counts of real traffic are stored; None if none are awaited."""
     seconds = intent.shown.traffic_due
     return None if seconds is None else intent.reserved_at + timedelta(seconds=seconds)
 
@@ -76,10 +89,11 @@ def is_complete(intent: Intent, now: datetime) -> bool:
 
 
 def has_deciding_measurement(intent: Intent) -> bool:
-    """Whether what decides its outcome is stored: its witnesses, and its check."""
+    """Whether what decides a kill's outcome is stored: its witnesses, and its main check."""
     if awaited_workloads(intent):
         return False
-    return check_types(kind_of_failure(intent), intent.shown)[0].is_stored(intent.shown)
+    main_check = check_types(kind_of_failure(intent), intent.shown)[0]
+    return main_check.is_stored(intent.shown)
 
 
 def awaits_outage(intent: Intent) -> bool:
@@ -92,7 +106,7 @@ def may_witness_report(intent: Intent, now: datetime) -> bool:
     """Whether the result of a witness may still come, or be revised."""
     if revisable_workloads(intent, now):
         return True
-    return bool(awaited_workloads(intent)) and now < read_back_due(intent) + _STORE_TIME
+    return bool(awaited_workloads(intent)) and now < read_back_due(intent) + _SHORT_STORE_TIME
 
 
 def may_api_reads_come(intent: Intent, now: datetime) -> bool:
@@ -101,12 +115,12 @@ def may_api_reads_come(intent: Intent, now: datetime) -> bool:
 
 
 def may_outcome_change(intent: Intent, now: datetime) -> bool:
-    """Whether what decides its outcome is missing, and may still come."""
+    """Whether a measurement that decides a kill's outcome is missing, and may still come."""
     is_missing = not has_deciding_measurement(intent) or is_counting_traffic(intent, now)
     return is_missing and now < complete_by(intent)
 
 
 def kills_being_measured(ledger: Ledger, now: datetime) -> frozenset[str]:
-    """The ids of the kills whose outcome may still change. A record alone doesn't tell."""
+    """Return the ids of the kills whose outcome may still change. The history doesn't tell."""
     intents = ledger.all_intents()
     return frozenset(intent.id for intent in intents if may_outcome_change(intent, now))

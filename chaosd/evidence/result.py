@@ -1,6 +1,10 @@
 """Decides the *result* of a kill, and lists the codes by which programs learn it.
 
-A result says what the kill showed. It is never stored, so an old kill is judged by today's rules.
+A result says what the kill showed. Events, metrics, commands and the API all ask for it here, with
+the kill's *intent* (its record in the ledger) or its ``Kill`` (the record for the history), and its
+*assessment* (the judged outcome of each workload that it hit). The result is never stored, so an
+old kill is judged by today's rules.
+
 The first of these that applies is the result:
 
 1. ``notKilled``: the attempt touched nothing, as in a dry run or after a refusal.
@@ -61,27 +65,29 @@ class KillResult(StrEnum):
 
 
 class Ending(NamedTuple):
-    """How a command in a pipeline ends: its ``verdict.outcome``, exit code and JUnit element."""
+    """How a command in a CI pipeline ends."""
 
     outcome: str
+    """The ``verdict.outcome`` of its JSON."""
     exit_code: int
     junit: JUnitKind | None
+    """The element in its JUnit report; None for a pass."""
 
 
 class Codes(NamedTuple):
     """What programs are told of one result."""
 
     outcome: Outcome
-    """In the API, the status, the history and the gauges."""
+    """The ``outcome`` in the API, the status, the history and the gauges."""
     event: str | None
     """The reason of the Event that reports the result. The status and verdict have their own."""
     ending: Ending
     lenient_ending: Ending | None = None
-    """With ``--no-strict``, if that makes a difference."""
+    """The ending with ``--no-strict``, if that makes a difference."""
 
     def choose_ending(self, *, is_strict: bool) -> Ending:
         """Return how a command ends, with or without ``--no-strict``."""
-        return self.ending if is_strict else self.lenient_ending or self.ending
+        return self.lenient_ending if self.lenient_ending and not is_strict else self.ending
 
     @property
     def concluded(self) -> str:
@@ -109,7 +115,9 @@ CODES: Mapping[KillResult, Codes] = {
     KillResult.NOT_KILLED: Codes(Outcome.INCONCLUSIVE, None, _SKIPPED),
 }
 FAILURES = tuple(result for result, codes in CODES.items() if codes.outcome is Outcome.FAILED)
+"""The results in which a workload has failed."""
 CONCLUDED_OUTCOMES = tuple(dict.fromkeys(row.concluded for row in CODES.values() if row.event))
+"""All values of the label ``outcome`` of ``chaosd_conclusions_total``."""
 
 
 def result_of_intent(
@@ -122,9 +130,10 @@ def result_of_intent(
     assessment = assessment or assess_intent(intent)
     if kill := Kill.of(intent):
         result = result_of_kill(kill, assessment, is_measuring=is_measuring)
-        gets_verdict = intent.result in (None, Result.KILLED)
-        is_never_judged = result is KillResult.PENDING and not gets_verdict
-        return KillResult.INCONCLUSIVE if is_never_judged else result
+        # With any other status, such as `unclear`, no verdict will come.
+        if result is KillResult.PENDING and intent.result not in (None, Result.KILLED):
+            return KillResult.INCONCLUSIVE
+        return result
     if intent.dry_run or intent.result in (Result.REFUSED, Result.FAILED):
         return KillResult.NOT_KILLED
     if intent.result is None:
@@ -136,25 +145,31 @@ def result_of_intent(
 
 def result_of_kill(kill: Kill, assessment: Assessment, *, is_measuring: bool = False) -> KillResult:
     """Decide the result of a recorded kill so far, or that of one workload's ``assessment``."""
+    # No verdict could change a loss of data, or an inconclusive kill.
     is_decided = assessment.losses or assessment.outcome is Outcome.INCONCLUSIVE
-    awaits_verdict = not (kill.verdict or kill.ended or is_decided)
-    if awaits_verdict or (is_measuring and _awaits_measurement(kill, assessment)):
+    if not (kill.verdict or kill.ended or is_decided):
+        return KillResult.PENDING
+    if is_measuring and _awaits_measurement(kill, assessment):
         return KillResult.PENDING
     return result_of(assessment)
 
 
 def _awaits_measurement(kill: Kill, assessment: Assessment) -> bool:
-    """Whether a measurement that is still missing could give a clearer result."""
+    """Whether a measurement that is still missing could change the result, or make it clearer."""
+    # The errors of real clients are counted late, and can still undo a pass.
     if kill.shown.traffic_due and assessment.outcome.has_passed:
         return True
-    is_disturbed = assessment.outcome is Outcome.INCONCLUSIVE and bool(assessment.interferences)
+    if assessment.outcome is Outcome.UNMEASURED:
+        return True
+    # The samples may show that the workload failed before anything interfered.
+    if assessment.outcome is Outcome.INCONCLUSIVE and assessment.interferences:
+        return True
     # A stall of the Kubernetes API may be why chaosd missed the recovery.
-    may_have_stalled = kill.shown.awaits_api_reads and kill.verdict == Verdict.INCONCLUSIVE.word
-    return assessment.outcome is Outcome.UNMEASURED or is_disturbed or may_have_stalled
+    return kill.shown.awaits_api_reads and kill.verdict == Verdict.INCONCLUSIVE.word
 
 
 def result_of(assessment: Assessment) -> KillResult:
-    """Decide the result once nothing more is awaited."""
+    """Decide the result of a kill for which no verdict or measurement is awaited."""
     if assessment.losses:
         return KillResult.LOST_DATA
     if any(assessed.stayed_down for assessed in assessment.workloads.values()):

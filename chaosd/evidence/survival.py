@@ -1,9 +1,14 @@
 """Decides whether a workload that has recovered has also survived, which is the stronger claim.
 
+*Recovered* only says that its pods were Ready again in time. The assessment of a kill then passes
+each workload's ``Measurement`` to :func:`judge_survival`, and gets its ``Outcome``. A measurement
+has all *views* of the workload: the main check (usually test requests to its Service), additional
+checks (such as through its load balancer), and any *witness*, which is the owner's own client.
+
 A pass has to be earned: it is not what remains when no rule objects. :func:`judge_survival` asks
 for four things.
 
-1. No view saw harm beyond the limit. The views are the checks and the witness.
+1. No view saw harm beyond the limit.
 2. The test could have failed.
 3. Nothing else explains the result.
 4. The test did what users do. That takes the owner's path, a URL that a person gave, a witness,
@@ -26,7 +31,8 @@ from chaosd.ledger.changes import Change
 from chaosd.ledger.shown import Served
 
 CAN_PASS = {Basis.PATH, Basis.API_READS, Basis.FAILOVER}
-"""The bases of a main check that show what users get."""
+"""What a main check must rest on to show what users get: requests for a path that the owner named,
+reads of the Kubernetes API, or a timed failover."""
 
 
 def judge_survival(measurement: Measurement, *, has_callers: bool = True) -> Outcome:
@@ -34,12 +40,14 @@ def judge_survival(measurement: Measurement, *, has_callers: bool = True) -> Out
 
     ``has_callers`` is false if there was nothing to measure, as with a node.
     """
+    # Somebody else's change, or the outage of a dependency on a dead node, may explain any result.
     if find_other_cause(measurement) or find_lost_dependency(measurement):
         return Outcome.INCONCLUSIVE
     if measurement.served is Served.NO:
         return Outcome.FAILED
     if measurement.is_invalid and has_callers:
         return Outcome.UNMEASURED
+    # Nothing failed. But a view saw harm that it can't attribute, or none showed what users get.
     if _find_suspicions(measurement) or not _could_pass(measurement):
         return Outcome.RECOVERED
     return Outcome.SURVIVED
@@ -59,7 +67,8 @@ def has_withstood(measurement: Measurement) -> bool:
     """Whether a test that could have failed saw no harm, even if it can't give a pass."""
     if not judge_survival(measurement).has_passed or _find_suspicions(measurement):
         return False
-    return _could_have_failed(measurement)
+    main = measurement.checks.main
+    return _is_valid(measurement) and (main.could_have_failed or _has_other_proof(measurement))
 
 
 def _find_suspicions(measurement: Measurement) -> list[AdditionalCheck]:
@@ -75,19 +84,15 @@ def _could_pass(measurement: Measurement) -> bool:
     return _is_valid(measurement) and (is_proof or _has_other_proof(measurement))
 
 
-def _could_have_failed(measurement: Measurement) -> bool:
-    """Whether a workload that can't take this kill would have got another result."""
-    main = measurement.checks.main
-    return _is_valid(measurement) and (main.could_have_failed or _has_other_proof(measurement))
-
-
 def _is_valid(measurement: Measurement) -> bool:
     """Whether the kill has a result, hit the right container, and left no view in doubt."""
     main = measurement.checks.main
     if measurement.served is Served.NOT_MEASURED or not judge_hit(main).can_survive:
         return False
-    does_witness_decide = measurement.witnessed is not None and main.keeps_data
-    return does_witness_decide or not measurement.checks.with_effect(Effect.WITHHOLDS_PASS)
+    # For a workload with data, the witness decides, whatever an additional check has missed.
+    if measurement.witnessed is not None and main.keeps_data:
+        return True
+    return not measurement.checks.with_effect(Effect.WITHHOLDS_PASS)
 
 
 def _has_other_proof(measurement: Measurement) -> bool:
@@ -95,6 +100,7 @@ def _has_other_proof(measurement: Measurement) -> bool:
     checks, witnessed = measurement.checks, measurement.witnessed
     if witnessed is not None and checks.main.beside(witnessed).is_proof:
         return True
+    # A pass at the load balancer counts only for a page that a person chose.
     passed = checks.with_effect(Effect.PASSES)
     doors = (check.door for check in passed if isinstance(check, FrontDoorCheck))
     return any(door.is_url and not door.is_health_check for door in doors)

@@ -1,8 +1,12 @@
-"""What a further view of a kill has to answer, because one check can't see all harm.
+"""The interface of an *additional check*: a further view of a kill. No one check sees all harm.
 
-For example, an eviction passes at the workload's Service, while its load balancer still sends
-requests to the old pod. The front door's check then has the effect ``FAILS``, and the kill is NOT
-SURVIVED. Each such check says only what it saw, and ``measurement.weigh`` combines them.
+A kill's *main* check usually judges test requests to the workload's Service. But, for example, an
+eviction passes there, while the load balancer still sends requests to the old pod. The check of the
+load balancer then has the effect ``FAILS``, and the kill is NOT SURVIVED.
+
+Each additional check says only what it saw in the kill's stored measurements, and
+:func:`chaosd.evidence.measurement.weigh` combines them. There, a *witness* can excuse it. That is
+the owner's own client of the workload, which also says how long an outage the owner tolerates.
 """
 
 from abc import ABC, abstractmethod
@@ -26,7 +30,7 @@ class Effect(Enum):
     """
 
     FAILS = auto()
-    """NOT SURVIVED."""
+    """NOT SURVIVED: it saw harm beyond the limit."""
     DOUBTS = auto()
     """At best NOT MEASURED: callers failed, and the kill may be the cause."""
     SUSPECTS = auto()
@@ -44,13 +48,14 @@ class AdditionalResult(Struct, frozen=True, gc=False):
 
     effect: Effect
     seconds: float = 0.0
-    """For how long callers failed. Left at 0, a store's witness excuses any failure."""
+    """For how long callers failed. At 0, the witness of a workload with data excuses anything."""
     tries: int = 0
+    """How many test requests it made. ``failed`` counts those that failed."""
     failed: int = 0
     method: Method | None = None
     """What its tries were, if it made any."""
     fix: Weakness | None = None
-    """The weakness behind a failure, unless the sampler has stored one."""
+    """The weakness behind a failure, with its fix. None if the measurements already have one."""
     why: str = ""
     """Why it doubts, or has no result."""
     is_required: bool = False
@@ -67,7 +72,7 @@ class AdditionalCheck(ABC):
     main: Check
 
     covers: ClassVar[Blind | None] = None
-    """The blind spot of the main check for which this one answers."""
+    """The *blind spot* of the main check (what that leaves untested) that this check tests."""
 
     @classmethod
     @abstractmethod
@@ -77,7 +82,7 @@ class AdditionalCheck(ABC):
     @property
     @abstractmethod
     def result(self) -> AdditionalResult:
-        """What it saw, whatever the other checks say."""
+        """What this check saw, whatever the other checks say."""
 
     @property
     def over_limit_at(self) -> float | None:
@@ -94,9 +99,12 @@ class AdditionalCheck(ABC):
         return self.result.seconds <= witnessed.tolerance
 
     def is_cleared_by(self, later: Check, witnessed: Witnessed | None) -> bool:
-        """Whether a later pass, with this main check and witness, rules out what it saw."""
+        """Whether a later kill that passed shows that the harm which this check saw is fixed.
+
+        ``later`` and ``witnessed`` are that kill's main check and witness.
+        """
         return True
 
     def add_blind_spots(self, coverage: Coverage) -> Coverage:
-        """Add what it can't see to the coverage of the other checks."""
+        """Add what this check can't see to the other checks' account of what was tested."""
         return coverage

@@ -1,9 +1,18 @@
-"""What a kill's main check has to answer, so that one rule can judge every kind of failure.
+"""The interface of a kill's *main check*, which lets one rule judge every kind of failure.
 
 An eviction passes if its Service kept answering, and the kill of a leader if another pod took over
-in time. Shared code asks a :class:`Check`, and never which one it is. A check answers with figures
-and codes, such as ``ServiceCheck(Served.NO, tries=160, failed=9, seconds=1.6)``. The words for them
-are in ``chaosd.evidence.wording.checks``.
+in time. So each kind of failure has a subclass of :class:`Check`, and shared code never asks which.
+
+A check sends nothing. It is built from the measurements that *samplers* took during the kill and
+stored (``Shown``), and answers three questions:
+
+1. Did the workload pass? That is a ``ServiceCheck``, whatever was measured, such as
+   ``ServiceCheck(Served.NO, tries=160, failed=9, seconds=1.6)``.
+2. Could it have failed? Otherwise a pass proves nothing.
+3. What went untested? These are the *blind spots* in its ``coverage``.
+
+It also says what it counts for beside a *witness*, the owner's own client of the workload. The
+words for all this are in ``chaosd.evidence.wording.checks``.
 """
 
 from abc import ABC, abstractmethod
@@ -42,15 +51,15 @@ class BesideWitness(Struct, frozen=True, gc=False):
 
 @dataclass(frozen=True)
 class Check(ABC):
-    """Judges what one kill did to one workload. It is pure.
-
-    ``shown`` has weaknesses only if the kill was aimed at this workload.
-    """
+    """Judges what one kill did to one workload. It is pure."""
 
     workload: str
+    """``namespace/Kind/name``."""
     kind: FailureKind
     shown: Shown
+    """The kill's measurements. They have weaknesses only if it was aimed at this workload."""
     keeps_data: bool
+    """Whether the workload is a StatefulSet, or mounts a PersistentVolumeClaim."""
     outages: Mapping[str, int | None] = field(default_factory=dict)
     """The workloads that lost all their pods with a dead node, and after how many seconds each had
     recovered, if it did."""
@@ -62,7 +71,7 @@ class Check(ABC):
 
     @abstractmethod
     def judge(self) -> ServiceCheck:
-        """Whether the workload passed, by this check's own samples."""
+        """Decide whether the workload passed, by this check's own samples."""
 
     @property
     @abstractmethod
@@ -71,32 +80,35 @@ class Check(ABC):
 
     @property
     def has_met_failure(self) -> bool:
-        """Whether the workload had to do what this check is about. Without that, it can't pass."""
+        """Whether the workload had to do what this check is about, such as elect a new leader.
+
+        Without that, it can't have survived.
+        """
         return True
 
     @property
     @abstractmethod
     def coverage(self) -> Coverage:
-        """How it measured, and what that can't see. The caller adds unchecked data."""
+        """How the check measured, and its blind spots. The caller adds that of unchecked data."""
 
     @cached_property
     def result(self) -> ServiceCheck:
-        """What :meth:`judge` says."""
+        """Whether the workload passed: the answer of :meth:`judge`, computed once."""
         return self.judge()
 
     @property
     def basis(self) -> Basis:
-        """What the result rests on."""
+        """What the result rests on, such as test requests, or only the Service's endpoints."""
         return self.coverage.basis
 
     @property
     def is_measured(self) -> bool:
-        """Whether the workload passed or failed."""
+        """Whether the check has a result: the workload either passed or failed."""
         return self.result.served in (Served.YES, Served.NO)
 
     @property
     def subject(self) -> str | None:
-        """The dependency that the workload had to do without. Evidence is kept apart by it."""
+        """The dependency that the workload was cut off from, if any. Each has its own evidence."""
         return None
 
     @property
@@ -117,34 +129,40 @@ class Check(ABC):
     def over_limit_at(self, tolerated: float) -> float | None:
         """Return when a failed check passed its limit, in seconds since the kill began.
 
-        A store's witness has ``tolerated`` so many seconds more. None if the time is unknown.
+        A failure that came before somebody else's change, such as a rollout, can't be excused by
+        it. The witness of a workload with data has ``tolerated`` so many seconds more. Returns None
+        if the time is unknown.
         """
         at = self.moments.over_limit
-        return self.moments.failing_from(at + tolerated) if tolerated and at is not None else at
+        if tolerated and at is not None:
+            return self.moments.failing_from(at + tolerated)
+        return at
 
     def has_weakness(self, code: str) -> bool:
         """Whether the kill showed this weakness of the workload."""
         return any(weakness.code == code for weakness in self.shown.weaknesses)
 
     def beside(self, witnessed: Witnessed) -> BesideWitness:
-        """Say what the check counts for beside this witness. A witness is a caller."""
+        """Say what the check counts for beside a witness that saw this."""
+        # A witness is itself a caller, so callers no longer went untested.
         spots = self.coverage.blind_spots
         return BesideWitness(tuple(spot for spot in spots if spot.code is not Blind.CALLERS))
 
     @classmethod
     def is_stored(cls, shown: Shown) -> bool:
-        """Whether its samples have been evaluated."""
+        """Whether a kill's measurements already have what this check judges."""
         return shown.has_service_check
 
     @classmethod
     def stored_by(cls, intent: Intent, judged_at: datetime, *, is_sampled: bool) -> datetime | None:
-        """When its result is stored at the latest; None if there will be none.
+        """Return by when this check's measurement is stored; None if there will be none.
 
-        ``judged_at`` is the time of the verdict. ``is_sampled``: the policy starts a sampler.
+        ``judged_at`` is when chaosd decided whether the pods had recovered. ``is_sampled`` says
+        whether the kill's policy starts a sampler.
         """
         return max(judged_at, intent.recover_by) + STORE_TIME if is_sampled else None
 
 
 def not_measured(result: ServiceCheck, why: str, cause: CheckCause | None = None) -> ServiceCheck:
-    """Keep the figures of a result, and say why they decide nothing."""
+    """Turn a result into "not measured", and say why. Its figures stay."""
     return replace(result, served=Served.NOT_MEASURED, why=why, cause=cause)

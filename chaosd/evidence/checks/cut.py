@@ -1,7 +1,12 @@
-"""Decides whether a pod works again after a cut, because many clients never reconnect.
+"""The main check of a *cut*: does a pod work again after it was cut off from a dependency?
 
-For example, chaosd blocks a pod's traffic to its database for 30 s. Requests may fail meanwhile,
-but must succeed soon afterwards. A cut that dropped no packet tested nothing, and is not measured.
+Many clients never reconnect. So chaosd blocks, for example, a pod's traffic to its database for
+30 s (the *hold*). Requests may fail meanwhile, but must succeed again by a deadline soon afterwards
+(``well_by``). A sampler has stored whether they did, or else whether the pod was Ready.
+
+This module corrects that result by two more facts. A cut that dropped no packet tested nothing, and
+is not measured. And a *witness*, the owner's own client, may still have failed after the deadline.
+It also names the *blind spots*, which are what a pass left untested.
 """
 
 from typing import override
@@ -18,10 +23,10 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import CheckCause, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.witnessed import Witnessed
 
-_MIN_LATE_OUTAGE = 3.0
-"""Seconds. Less can be a slow disk."""
-_NEAR = 2.0
-"""Seconds by which the time of an outage can be wrong."""
+_MIN_LATE_OUTAGE_SECONDS = 3.0
+"""So much of a witness's outage after the deadline fails a cut. Less can be a slow disk."""
+_TIMING_ERROR_SECONDS = 2.0
+"""By how much the time of a witness's outage can be wrong."""
 _RECONNECT = (
     "After an error, close the connection to {0} and open a new one, and never stop trying. Give"
     " each call a timeout, and keep the pause between two tries under 10 s. This pod may have to be"
@@ -41,21 +46,21 @@ class CutCheck(Check):
     def judge(self) -> ServiceCheck:
         result = check_cut(self.shown, self.workload)
         witnessed = self.shown.witnesses.get(self.workload, Witnessed())
-        # It is read until the pod's time is up. The replica that lags may be another one.
-        lags = witnessed.is_final and not witnessed.fault and witnessed.is_safe is False
-        if lags and self.keeps_data and result.served is Served.YES:
+        # The witness is read until the pod's deadline. If its replicas still lag then, that is no
+        # pass. It is no failure either: the replica that lags may be another one.
+        do_replicas_lag = witnessed.is_final and not witnessed.fault and witnessed.is_safe is False
+        if do_replicas_lag and self.keeps_data and result.served is Served.YES:
             return not_measured(result, "its witness said that replicas still lagged at the end")
         return result
 
     @property
     def cut(self) -> CutOff:
-        """What the cut did."""
+        """What the cut did: which dependency it blocked, and how many packets it dropped."""
         return self.shown.cut or CutOff("its dependency")
 
     @property
     @override
     def basis(self) -> Basis:
-        """What the result rests on."""
         if not self.is_measured:
             return Basis.NOTHING
         return basis_of_tries(self.result, Basis.READINESS)
@@ -68,10 +73,12 @@ class CutCheck(Check):
     @property
     @override
     def could_have_failed(self) -> bool:
+        # A pod that never reconnects can stay Ready, and its proxy can go on answering.
         return self.has_requests and not self.result.stops_at_proxy
 
     @override
     def over_limit_at(self, tolerated: float) -> float | None:
+        # The pod's own deadline comes first, because a restart makes it later than the cut's.
         record = self.shown.cut_pod or self.cut
         if record.well_by is None:
             return None
@@ -79,15 +86,14 @@ class CutCheck(Check):
 
     @override
     def beside(self, witnessed: Witnessed) -> BesideWitness:
-        """Count a store's witness if it saw an outage, or replicas in sync.
-
-        A witness that writes to the primary sees a standby only by its metric ``safe``. The pod has
-        reconnected if the cut was felt, and all replicas caught up afterwards.
-        """
+        # A witness that writes to the primary sees a standby only by its metric `safe`, which says
+        # whether the replicas are in sync. The pod has reconnected if the cut was felt, and all
+        # replicas caught up afterwards.
         was_felt = witnessed.was_unsafe or witnessed.outage
         has_reconnected = self.keeps_data and was_felt and witnessed.is_safe
         return BesideWitness(
             () if has_reconnected else self.coverage.blind_spots,
+            # Only a database's witness is proof, and only if it saw an outage, or replicas in sync.
             is_proof=self.keeps_data and bool(witnessed.is_safe or witnessed.outage),
         )
 
@@ -106,21 +112,19 @@ class CutCheck(Check):
     @override
     def failure(self) -> Weakness:
         name = self.cut.dependency
-        seen = f"it stayed broken after {name} was back, because {self.result.why}"
-        return Weakness(STAYS_BROKEN, seen, _RECONNECT.format(name), self.subject)
+        evidence = f"it stayed broken after {name} was back, because {self.result.why}"
+        return Weakness(STAYS_BROKEN, evidence, _RECONNECT.format(name), self.subject)
 
     @property
     @override
     def coverage(self) -> Coverage:
-        """How the pod was checked, and whether reconnecting is a blind spot.
-
-        A pod that never reconnects can stay Ready, and answer a path that needs nothing.
-        """
         pod = self.shown.cut_pod
         spots = []
         if self.basis is Basis.PROBE_PATH:
             step = Step.OTHER_PATH.text()
             spots.append(BlindSpot(self.workload, Blind.REQUESTS, "error responses", step))
+        # A pod that never reconnects can stay Ready, and answer a path that needs nothing. Only
+        # requests that suffered during the cut are known to need the dependency.
         if not (self.has_requests and pod and (pod.hung or pod.failed_fast)):
             step = self.step_to_path
             spots.append(BlindSpot(self.workload, Blind.RECONNECTING, "reconnecting", step))
@@ -134,58 +138,59 @@ class CutCheck(Check):
 
 
 def check_cut(shown: Shown, workload: str) -> ServiceCheck:
-    """Judge whether the workload came back after a cut."""
+    """Judge by a kill's measurements whether the workload came back after a cut."""
     unwatched = explain_missing_check(FailureKind.CUT, shown).why
     check = shown.checks.get(workload, ServiceCheck(why=unwatched, cause=CheckCause.UNWATCHED))
     cut = shown.cut
-    if cut is None:  # a pass needs the dropped packets
-        is_doubted = check.served is Served.YES
-        return not_measured(check, "the cut's result is no longer known") if is_doubted else check
-    due = shown.cut_pod.well_by if shown.cut_pod else cut.well_by
+    # Without the record of the cut, it is unknown whether packets were dropped. A pass needs that.
+    if cut is None:
+        if check.served is Served.YES:
+            return not_measured(check, "the cut's result is no longer known")
+        return check
+    deadline = shown.cut_pod.well_by if shown.cut_pod else cut.well_by
     witnessed = shown.witnesses.get(workload)
-    if witnessed and due is not None and check.served is not Served.NO:
-        check = _with_witness(check, witnessed, due)
+    if witnessed and deadline is not None and check.served is not Served.NO:
+        check = _with_witness(check, witnessed, deadline)
     return with_effect(check, cut)
 
 
 def with_effect(check: ServiceCheck, cut: CutOff) -> ServiceCheck:
-    """Turn a result into "not measured" if the cut can't support it.
-
-    A cut without a known effect proves nothing either way, and a short one only a failure.
-    """
-    if check.served is Served.NOT_MEASURED and check.cause:  # it says why no request was sent
+    """Turn a result into "not measured" unless the cut is known to have had enough effect."""
+    # Such a result already says why no request was sent.
+    if check.served is Served.NOT_MEASURED and check.cause:
         return check
+    # A cut without a known effect proves nothing either way.
     if cut.packets == 0:
-        return not_measured(
-            check,
-            f"no packet was dropped, so the pod may not use {cut.dependency}",
-            CheckCause.NO_PACKETS,
-        )
+        why = f"no packet was dropped, so the pod may not use {cut.dependency}"
+        return not_measured(check, why, CheckCause.NO_PACKETS)
     if cut.packets is None and check.served is Served.NO:
         return not_measured(check, f"{check.why}, but no dropped packet was seen")
+    # One that ended early can show a failure, but no pass.
     if check.served is Served.YES and not (cut.packets and cut.is_complete):
         return not_measured(check, "the cut may not have lasted its full hold")
     return check
 
 
-def _with_witness(check: ServiceCheck, witnessed: Witnessed, due: float) -> ServiceCheck:
+def _with_witness(check: ServiceCheck, witnessed: Witnessed, deadline: float) -> ServiceCheck:
+    """Fail or doubt a result if the witness had an outage after the pod's ``deadline``.
+
+    All times are seconds since the kill began.
+    """
     outages = witnessed.outages
-    late = sum(last - max(first, due) for first, last in outages if last > due)
-    is_at_limit = any(first - _NEAR <= due <= last + _NEAR for first, last in outages)
+    late_seconds = sum(last - max(first, deadline) for first, last in outages if last > deadline)
+    margin = _TIMING_ERROR_SECONDS
+    spans_deadline = any(first - margin <= deadline <= last + margin for first, last in outages)
     # Some seconds can have no known time. And the last stored outage can stand for several, with
     # the good times between them, which makes this negative.
-    untimed = witnessed.outage - sum(last - first for first, last in outages)
-    if is_at_limit and late + min(untimed, 0.0) >= _MIN_LATE_OUTAGE:
-        return replace(
-            check,
-            served=Served.NO,
-            why="its witness still failed when the pod should have recovered",
-            cause=None,
-        )
-    if late:
-        return not_measured(
-            check, "its witness failed after the pod should have recovered, for an unknown reason"
-        )
-    if untimed >= _MIN_LATE_OUTAGE:
+    untimed_seconds = witnessed.outage - sum(last - first for first, last in outages)
+    # Only an outage that went on through the deadline is surely the cut's.
+    certain_seconds = late_seconds + min(untimed_seconds, 0.0)
+    if spans_deadline and certain_seconds >= _MIN_LATE_OUTAGE_SECONDS:
+        why = "its witness still failed when the pod should have recovered"
+        return replace(check, served=Served.NO, why=why, cause=None)
+    if late_seconds:
+        why = "its witness failed after the pod should have recovered, for an unknown reason"
+        return not_measured(check, why)
+    if untimed_seconds >= _MIN_LATE_OUTAGE_SECONDS:
         return not_measured(check, "its witness failed while chaosd could not read it")
     return check

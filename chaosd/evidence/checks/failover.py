@@ -1,8 +1,13 @@
-"""Decides whether a workload replaced its leader in time.
+"""The main check of a leader's kill: did the workload have a leader again in time?
 
 Without a leader, some outage is unavoidable, so test requests can't judge this kill. The time to a
-new leader does. For example, with a Lease of 15 s, another pod must hold it within 35 s: twice the
-Lease, and some slack.
+new leader does, which chaosd has stored as a ``Failover``. For example, with a Lease of 15 s,
+another pod must hold it within 35 s: twice the Lease, and some slack.
+
+A pass proves little if the victim itself leads again, after a restart or at the end of a *freeze*
+(in which chaosd pauses its container, and later *thaws* it). Nor does a new leader show that data
+was kept. That takes a *witness*, the owner's own client. What went untested is a *blind spot*, and
+has a *step* by which the owner can test it.
 """
 
 from collections.abc import Iterator
@@ -27,9 +32,9 @@ from chaosd.ledger.shown import Failover, Served, ServiceCheck, Shown
 from chaosd.ledger.witnessed import Witnessed
 
 _STORE_TIME = timedelta(seconds=45)
-"""This long after the deadline, the failover is stored."""
+"""This long after the kill's deadline for recovery, the failover is stored."""
 SLACK = 5.0
-"""Seconds. A candidate tries to take a Lease only every few seconds."""
+"""Seconds that are added to each limit. A candidate tries for a Lease only every few seconds."""
 
 
 class FailoverCheck(Check):
@@ -43,15 +48,10 @@ class FailoverCheck(Check):
         return check_failover(self.shown.failover)
 
     @property
-    def _is_label_stale(self) -> bool:
-        """Whether only the victim's readiness was timed, because it kept the leader's label."""
-        return self.shown.failover is not None and self.shown.failover.is_label_stale
-
-    @property
     def has_same_leader(self) -> bool:
         """Whether the victim was back in time, so that no other pod had to take over."""
         failover = self.shown.failover
-        if failover is None or self.judge().served is Served.NO:
+        if failover is None or self.result.served is Served.NO:
             return False
         return failover.is_victim or failover.is_label_stale
 
@@ -67,6 +67,7 @@ class FailoverCheck(Check):
         return self._step_to_outlast_failover(failover)
 
     def _step_to_outlast_failover(self, failover: Failover) -> StepText:
+        """Ask for a freeze that is longer than a failover may take, or else for an eviction."""
         limit = failover_limit(failover)
         if limit >= MAX_FREEZE.total_seconds():
             return Step.EVICT_LEADER.text(limit=limit)
@@ -75,40 +76,40 @@ class FailoverCheck(Check):
     @property
     @override
     def basis(self) -> Basis:
-        is_untimed = self.result.served is Served.YES and self._is_label_stale
+        failover = self.shown.failover
+        # If a crashed victim kept the leader's label, only its readiness was timed.
+        is_label_stale = failover is not None and failover.is_label_stale
+        is_untimed = self.result.served is Served.YES and is_label_stale
         return Basis.FAILOVER if self.is_measured and not is_untimed else Basis.NOTHING
 
     @property
     @override
     def could_have_failed(self) -> bool:
-        """Whether a failover was timed, and the workload keeps no data.
-
-        A store elects a leader even after it has lost all its data.
-        """
-        is_timed = self.basis is Basis.FAILOVER and not self.keeps_data
-        was_saved = self._has_led_after_thaw or was_saved_by_thaw(self.shown, self.workload)
-        return is_timed and not was_saved
+        # A database elects a leader even after it has lost all its data.
+        if self.basis is not Basis.FAILOVER or self.keeps_data:
+            return False
+        # A real hang doesn't end. So a leader that came back only with the thaw shows nothing,
+        # unlike one that was restarted.
+        pod = self.shown.frozen_pod
+        has_restarted = pod is not None and pod.restarted
+        if facts_of(self.kind.action).lasts and self.has_same_leader and not has_restarted:
+            return False
+        return not was_saved_by_thaw(self.shown, self.workload)
 
     @property
     @override
     def has_met_failure(self) -> bool:
-        """A victim that leads again has shown how fast it restarts, but no failover."""
+        # A victim that leads again has shown how fast it restarts, but no failover.
         return not self.has_same_leader
-
-    @property
-    def _has_led_after_thaw(self) -> bool:
-        """Whether there was a leader again only because the freeze ended, not after a restart."""
-        pod = self.shown.frozen_pod
-        has_restarted = pod is not None and pod.restarted
-        return facts_of(self.kind.action).lasts and self.has_same_leader and not has_restarted
 
     @override
     def beside(self, witnessed: Witnessed) -> BesideWitness:
-        failed = self.shown.failover if self.result.served is Served.NO else None
+        slow = self.shown.failover if self.result.served is Served.NO else None
         return BesideWitness(
-            tuple(self._missed_by_witness()),
-            is_replaced=failed is None or seconds_leaderless(failed) <= witnessed.tolerance,
-            is_proof=self._step_to_prove is None,
+            tuple(self._list_spots_beside_witness()),
+            # A failover that took longer than the owner tolerates counts even beside a witness.
+            is_replaced=slow is None or seconds_leaderless(slow) <= witnessed.tolerance,
+            is_proof=self._step_to_longer_freeze is None,
         )
 
     @override
@@ -116,19 +117,20 @@ class FailoverCheck(Check):
         failover, hit = self.shown.failover, self.moments.hit
         if failover is None or hit is None:
             return None
+        # The victim still led for `kept` seconds after it was hit, as during a preStop hook.
         return hit + failover.kept + max(failover_limit(failover), tolerated)
 
     @property
-    def _step_to_prove(self) -> StepText | None:
-        """The step to a better test, if a witness proves nothing of this freeze.
-
-        A short freeze is enough if another pod took over, and clients didn't wait for the thaw.
-        """
-        failover = self.shown.failover
+    def _step_to_longer_freeze(self) -> StepText | None:
+        """The step to a better test, if a freeze was too short for a witness to prove anything."""
         limit = find_unreached_limit(self.shown, self.workload)
-        has_failed_over = self.basis is Basis.FAILOVER and not self.has_same_leader
-        if limit is None or (has_failed_over and not was_saved_by_thaw(self.shown, self.workload)):
+        if limit is None:
             return None
+        # A short freeze is enough if another pod took over, and clients didn't wait for the thaw.
+        has_failed_over = self.basis is Basis.FAILOVER and not self.has_same_leader
+        if has_failed_over and not was_saved_by_thaw(self.shown, self.workload):
+            return None
+        failover = self.shown.failover
         if has_failed_over or failover is None:
             return step_to_outlast(limit)
         return self._step_to_outlast_failover(failover)
@@ -153,30 +155,31 @@ class FailoverCheck(Check):
     def coverage(self) -> Coverage:
         spots = []
         if self.has_same_leader:
-            spots.append(self._no_failover())
+            spots.append(self._build_spot_of_same_leader())
         spots += unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
         return Coverage(self.basis, blind_spots=tuple(spots))
 
-    def _missed_by_witness(self) -> Iterator[BlindSpot]:
+    def _list_spots_beside_witness(self) -> Iterator[BlindSpot]:
         """Yield the failover as a blind spot, if none happened or it was not measured.
 
         A witness can't tell which pod answered it.
         """
         # A freeze that was too short for a failover has a step of its own.
-        if (step := self._step_to_prove) and not self.step_after_short_freeze:
+        if (step := self._step_to_longer_freeze) and not self.step_after_short_freeze:
             yield untested_hang(self.workload, step)
         if self.has_same_leader:
-            yield self._no_failover()
+            yield self._build_spot_of_same_leader()
         elif step := self.step_after_short_freeze:
             yield BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
-        elif self.judge().served is Served.NOT_MEASURED:
-            step = (
-                Step.FIX_CAUSE.text(why=self.result.why) if self.result.why else Step.REPEAT.text()
-            )
+        elif self.result.served is Served.NOT_MEASURED:
+            why = self.result.why
+            step = Step.FIX_CAUSE.text(why=why) if why else Step.REPEAT.text()
             yield BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
 
-    def _no_failover(self) -> BlindSpot:
+    def _build_spot_of_same_leader(self) -> BlindSpot:
+        """Name the failover as untested, with the step that would force one."""
         failover = self.shown.failover
+        # A leader that is replaced or restarted may always be back first. A frozen one stays away.
         if not facts_of(self.kind.action).lasts:
             step = Step.FREEZE_LEADER.text()
         elif failover and failover_limit(failover) >= MAX_FREEZE.total_seconds():
@@ -187,7 +190,8 @@ class FailoverCheck(Check):
 
 
 def failover_limit(failover: Failover) -> float:
-    """For how many seconds a workload may be without a leader."""
+    """Return for how many seconds a workload may be without a leader."""
+    # A leader that is only known by its labels has no Lease, so the policy's tolerance applies.
     return (2 * failover.lease if failover.lease else failover.tolerance) + SLACK
 
 
@@ -197,20 +201,22 @@ def check_failover(failover: Failover | None) -> ServiceCheck:
         return ServiceCheck()
     if failover.why:
         return ServiceCheck(why=failover.why)
+    # The limit counts from when the victim stopped leading.
     limit = failover.kept + failover_limit(failover)
     if failover.seconds is not None:
         return ServiceCheck(Served.YES if failover.seconds <= limit else Served.NO)
+    # No new leader was seen. That only fails if chaosd watched for long enough.
     if failover.leaderless >= limit:
         return ServiceCheck(Served.NO)
     return ServiceCheck(why=f"it was watched for only {in_seconds(failover.leaderless)}")
 
 
 def timed_seconds(failover: Failover | None) -> float | None:
-    """When the workload had a leader again; None if that was not seen."""
+    """Return after how many seconds the workload had a leader again; None if that was not seen."""
     return None if failover is None or failover.is_label_stale else failover.seconds
 
 
 def seconds_leaderless(failover: Failover) -> float:
-    """For how long the workload was seen without a leader."""
+    """Return for how long the workload was seen without a leader."""
     until = failover.leaderless if failover.seconds is None else failover.seconds
     return max(0.0, until - failover.kept)

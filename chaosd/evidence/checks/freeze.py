@@ -1,10 +1,16 @@
-"""Adds to the Service check what is special about a freeze, in which a pod hangs but stays up.
+"""The main check of a *freeze*, in which chaosd pauses a container: the pod hangs, but stays up.
 
-Each test request makes a new connection, so it soon avoids the frozen pod. A real gRPC channel may
-stay on it for good. So a pass at a gRPC port, for example, names open channels as not tested.
+It extends the Service check, whose stored result says whether chaosd's test requests stopped going
+to the frozen pod within the policy's *tolerance*. This module decides how much a pass proves, and
+names its *blind spots*, which are what went untested:
+
+- Each test request makes a new connection, so it soon avoids the frozen pod. A real gRPC channel
+  may stay on it for good.
+- A *witness*, the owner's own client, may have used another pod, or have stayed within its limit
+  only because the freeze ended. It is then no proof that the workload survives a hang.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from datetime import datetime
 from typing import override
 
@@ -26,7 +32,7 @@ from chaosd.ledger.witnessed import Witnessed
 
 
 class FreezeCheck(ServingCheck):
-    """The Service check with the policy's tolerance, and what became of the frozen pod."""
+    """Judges whether a workload's callers got away from its frozen pod in time."""
 
     histogram = "chaosd_freeze_impact_seconds"
 
@@ -44,13 +50,16 @@ class FreezeCheck(ServingCheck):
 
     @property
     def _defers_to_witness(self) -> bool:
-        """Whether chaosd could send no request, as to a DNS server, in a freeze that was valid."""
+        """Whether the witness decides alone, because chaosd could send no request.
+
+        That happens with a DNS server, for example. The freeze must have been long enough.
+        """
         was_nothing_sent = not self.is_measured and self.result.method is Method.ENDPOINTS
         return was_nothing_sent and self.shown.freeze is not None and self.unreached_limit is None
 
     @property
     def unreached_limit(self) -> float | None:
-        """The limit that a longer freeze must outlast, before a witness can fail or pass it."""
+        """The seconds that a longer freeze must outlast for the witness; None if this one did."""
         return find_unreached_limit(self.shown, self.workload)
 
     @property
@@ -61,58 +70,56 @@ class FreezeCheck(ServingCheck):
     @override
     def beside(self, witnessed: Witnessed) -> BesideWitness:
         usual = super().beside(witnessed)
-        is_in_doubt = self._may_hide_failures or self.unreached_limit or self._may_be_elsewhere
-        return replace(
-            usual,
-            blind_spots=tuple(self._missed_by(witnessed, usual.blind_spots)),
-            defers=self._defers_to_witness,
-            is_proof=not is_in_doubt,
-        )
+        blind_spots = list(self._list_doubts_about_witness())
+        is_proof = not blind_spots
+        for spot in usual.blind_spots:
+            if spot.code is not Blind.OPEN_CHANNELS:
+                blind_spots.append(spot)
+            # A witness with an outage has tested open channels. One without may have had its
+            # channel to another pod.
+            elif not witnessed.outage:
+                blind_spots.append(replace(spot, step=Step.REPEAT_FOR_WITNESS.text()))
+        defers = self._defers_to_witness
+        return replace(usual, blind_spots=tuple(blind_spots), defers=defers, is_proof=is_proof)
+
+    def _list_doubts_about_witness(self) -> Iterator[BlindSpot]:
+        """Yield a blind spot for each reason why the witness can't prove that it survived."""
+        if self._may_witness_hide_failures:
+            step = Step.NOTICE_HANG.text()
+            yield BlindSpot(self.workload, Blind.CALLERS, "all its callers", step)
+        elif self._may_witness_be_elsewhere:
+            why = "its Service is node-local, and its witness may run on another node"
+            yield BlindSpot(self.workload, Blind.CALLERS, "the callers on its node", why=why)
+        if limit := self.unreached_limit:
+            yield untested_hang(self.workload, step_to_outlast(limit))
 
     @property
-    def _may_be_elsewhere(self) -> bool:
+    def _may_witness_be_elsewhere(self) -> bool:
         """Whether a witness decides, and may have used the pod of another node all the time."""
         witnessed = self.shown.witnesses.get(self.workload)
         is_local = self._defers_to_witness and Routing.NODE_LOCAL in self.result.routing
         return is_local and witnessed is not None and not witnessed.outage
 
     @property
-    def _may_hide_failures(self) -> bool:
+    def _may_witness_hide_failures(self) -> bool:
         """Whether a witness decides, and callers could reach the frozen pod beyond the limit.
 
-        It may have used another pod. And it times only full outages, so a third of its operations
-        can fail throughout the freeze without one.
+        The witness may have used another pod. And it times only full outages, so a third of its
+        operations can fail throughout the freeze without one.
         """
         pod = self.shown.freeze
         if pod is None or self.keeps_data or not self._defers_to_witness:
             return False
-        out_at = pod.held if pod.restarted and pod.left_service is None else pod.left_service
-        return out_at is None or out_at > pod.tolerance
+        unreachable_at = pod.left_service
+        # A restart ends the hang too, even if the pod wasn't seen to leave its Service.
+        if unreachable_at is None and pod.restarted:
+            unreachable_at = pod.held
+        return unreachable_at is None or unreachable_at > pod.tolerance
 
     @override
-    def _beyond_tries(self) -> Iterator[BlindSpot]:
-        # Each try is a new connection, but a channel stays on the pod that it has.
+    def _list_spots_of_tries(self) -> Iterator[BlindSpot]:
+        # Each test request is a new connection, but a channel stays on the pod that it has.
         if self.result.grpc:
             step = Step.ADD_GRPC_WITNESS.text()
             yield BlindSpot(self.workload, Blind.OPEN_CHANNELS, "open gRPC channels", step)
-        yield from super()._beyond_tries()
-
-    def _missed_by(self, witnessed: Witnessed, usual: Iterable[BlindSpot]) -> Iterator[BlindSpot]:
-        """Yield the blind spots that remain beside a witness, including open gRPC channels.
-
-        A witness without a failure may have had its channel to another pod.
-        """
-        if self._may_hide_failures:
-            yield BlindSpot(
-                self.workload, Blind.CALLERS, "all its callers", Step.NOTICE_HANG.text()
-            )
-        elif self._may_be_elsewhere:
-            why = "its Service is node-local, and its witness may run on another node"
-            yield BlindSpot(self.workload, Blind.CALLERS, "the callers on its node", why=why)
-        if limit := self.unreached_limit:
-            yield untested_hang(self.workload, step_to_outlast(limit))
-        for spot in usual:
-            if spot.code is not Blind.OPEN_CHANNELS:
-                yield spot
-            elif not witnessed.outage:
-                yield replace(spot, step=Step.REPEAT_FOR_WITNESS.text())
+        yield from super()._list_spots_of_tries()

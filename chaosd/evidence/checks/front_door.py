@@ -1,8 +1,13 @@
-"""Decides whether an eviction failed the users behind a workload's load balancer.
+"""Decides whether an eviction failed the users behind a workload's *front door*, its load balancer.
 
-A load balancer learns later than the Service that a pod is going. For example, the Service check
-passes, while an Ingress answers 502 for 9 s. That fails the kill, unless there are so many pods
-that unrelated errors would look the same.
+A load balancer or ingress learns later than the Service that a pod is going. So chaosd can send
+test requests through it too, and stores what they met (``DoorResult``). For example, the requests
+to the Service pass, while an Ingress answers 502 for 9 s. That fails the kill, unless there are so
+many pods that unrelated errors would look the same.
+
+This is an *additional* check: it returns an ``Effect`` on the result of the ``main`` check, which
+judges the Service. It also adds *blind spots*, what went untested, each with a *step* to test it.
+In ``chaosd try``, the door can be a URL that a person gave.
 """
 
 from functools import cached_property
@@ -22,7 +27,7 @@ from chaosd.ledger.witnessed import Witnessed
 MAX_PODS_TO_FAIL = 10
 """With more pods, unrelated errors look like the victim's too often. That is not measured."""
 MIN_TOGETHER = 3
-"""Fewer failures are stray errors."""
+"""So many failures close together are the door's limit. Fewer are stray errors."""
 _STEPS: dict[DoorCause | None, Step | None] = {
     DoorCause.NO_PATH: Step.ADD_PATH,
     DoorCause.NOT_LISTED: Step.LIST_DOOR,
@@ -37,12 +42,13 @@ _STEPS: dict[DoorCause | None, Step | None] = {
     DoorCause.TOO_MANY_PODS: None,
     DoorCause.UNCLEAR_ROUTE: None,
 }
+"""The step that gets a door checked, by why it wasn't. None: the owner can do nothing."""
 
 
 def max_gap(pods: int) -> float:
     """Return how many seconds apart two failures may be, and still belong together.
 
-    The victim gets one pod's share of the requests.
+    With more ``pods``, the victim gets a smaller share of the requests, so its failures are rarer.
     """
     return max(3, pods / 2)
 
@@ -59,23 +65,25 @@ class FrontDoorCheck(AdditionalCheck):
     @classmethod
     @override
     def applies_to(cls, main: Check) -> bool:
+        # The loss of a leader or of all pods must fail requests at the door too.
         if main.shown.front_door is None or main.kind.costs_an_outage:
             return False
         return facts_of(main.kind.action).check is CheckName.SERVICE
 
     @property
     def door(self) -> DoorResult:
-        """What the requests met."""
+        """What the test requests through the load balancer met."""
         return self.main.shown.front_door or DoorResult()
 
     @property
     def is_door_measured(self) -> bool:
-        """Whether the requests passed or failed."""
+        """Whether the door has a result: its requests either passed or failed."""
         return self.door.served in (Served.YES, Served.NO)
 
     @property
     @override
     def over_limit_at(self) -> float | None:
+        # Find the time of the third failure. Only the first and last time of a burst are stored.
         missing = MIN_TOGETHER
         for burst in self.door.failures:
             if burst.count >= missing:  # its failures are taken to be evenly spread
@@ -88,7 +96,7 @@ class FrontDoorCheck(AdditionalCheck):
     @override
     def result(self) -> AdditionalResult:
         door = self.door
-        seen = AdditionalResult(
+        result = AdditionalResult(
             Effect.PASSES if door.served is Served.YES else Effect.UNCHECKED,
             seconds=door.seconds,
             tries=door.tries,
@@ -99,19 +107,22 @@ class FrontDoorCheck(AdditionalCheck):
             is_required=door.is_url,
         )
         if door.served is Served.NO and door.pods <= MAX_PODS_TO_FAIL:
-            return replace(seen, effect=Effect.FAILS)
+            return replace(result, effect=Effect.FAILS)
         if door.served is Served.NO:
             failed = f"test requests failed for {in_seconds(door.seconds)}"
             why = f"{failed}, but among {door.pods:,} pods, unrelated errors look the same"
-            return replace(seen, effect=Effect.DOUBTS, why=why)
+            return replace(result, effect=Effect.DOUBTS, why=why)
+        # Failures came close together, but couldn't be tied to the victim. That is no pass, unless
+        # the door was failing before the kill.
         is_doubtful = door.why and door.together and door.cause is not DoorCause.FAILS_BEFORE
-        return replace(seen, effect=Effect.DOUBTS) if is_doubtful else seen
+        return replace(result, effect=Effect.DOUBTS) if is_doubtful else result
 
     @override
     def is_cleared_by(self, later: Check, witnessed: Witnessed | None) -> bool:
         # If the Service failed too, the door may only have passed its errors on.
         if self.main.result.served is Served.NO:
             return True
+        # Otherwise, only a later kill that measured the door can show a fix.
         door = later.shown.front_door
         if door is None or door.served not in (Served.YES, Served.NO):
             return False
@@ -122,19 +133,19 @@ class FrontDoorCheck(AdditionalCheck):
     def add_blind_spots(self, coverage: Coverage) -> Coverage:
         door = self.door
         workload = self.main.workload
+        # The result rests on a person's URL, and nothing ties that to the workload.
         if door.is_url and self.is_door_measured:
-            spot = BlindSpot(workload, Blind.CALLERS, "that the URL leads to this workload")
+            spots = [BlindSpot(workload, Blind.CALLERS, "that the URL leads to this workload")]
             if door.is_health_check:
-                pages = BlindSpot(
-                    workload, Blind.REQUESTS, "error responses", Step.OTHER_URL.text()
-                )
-                return Coverage(Basis.URL, blind_spots=(pages, spot))
-            return Coverage(Basis.URL, blind_spots=(spot,))
+                step = Step.OTHER_URL.text()
+                spots.insert(0, BlindSpot(workload, Blind.REQUESTS, "error responses", step))
+            return Coverage(Basis.URL, blind_spots=tuple(spots))
         if not self.is_door_measured:
-            if step := _STEPS.get(door.cause, Step.FIX_CAUSE):
-                text = step.text(why=door.why, workload=workload)
-                return with_balancer_spot(coverage, workload, text)
+            if remedy := _STEPS.get(door.cause, Step.FIX_CAUSE):
+                step = remedy.text(why=door.why, workload=workload)
+                return with_balancer_spot(coverage, workload, step)
             return with_balancer_spot(coverage, workload, why=door.why)
+        # The Service has no result, so the failure rests on the door's requests alone.
         if self.result.effect is Effect.FAILS and not self.main.is_measured:
             coverage = Coverage(Basis.PATH)
         if door.other:

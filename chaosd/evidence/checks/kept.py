@@ -1,12 +1,15 @@
-"""Judges what a client with a connection pool meets, which new connections can't show.
+"""Judges what a client with a connection pool meets in a kill, which new connections can't show.
 
-For example, an application stops 10 s before the nginx in its pod. New connections already go to
-other pods, but each request on an old one gets a 502. With the cause known, that fails the kill.
-Otherwise it only prevents a pass.
+chaosd sends test requests on a *kept connection*: one to the victim that it keeps open through the
+kill. For example, an application stops 10 s before the nginx in its pod. New connections already go
+to other pods, but each request on an old one gets a 502. With the cause known, that fails the kill.
+Otherwise it only prevents a pass. This is an *additional* check: it returns an ``Effect`` on the
+result of the ``main`` check, which makes a new connection to the Service for each request.
 
 Outside a mesh, an eviction fails if the proxy's errors last over 2 seconds, or a second if only the
-proxy sleeps. It also fails if the application itself answers the owner's path with 5xx for a
-second. A request that hangs, or other answers than 2xx for over 2 seconds, prevent a pass.
+proxy has a preStop sleep. It also fails if the application itself answers the *owner's path* (the
+page in ``chaosd.io/check-path``) with 5xx for a second. A request that hangs, or other answers than
+2xx for over 2 seconds, prevent a pass.
 
 After a crash, errors for 3 seconds prevent a pass, with the weakness ``proxyKeepsConnections``.
 Only a proxy that closes the connection clears it. A gRPC channel gives the same result without the
@@ -36,7 +39,8 @@ from chaosd.ledger.witnessed import Witnessed
 
 _READ_LOGS = "read the logs of the pod's containers for that time"
 _FOLLOW = "they get these errors too, unless they follow the Service's endpoints"
-_MIN_OWN_ERRORS = 4  # a server may fail one request on each of the 3 connections, and close it
+_MIN_SERVER_ERRORS = 4
+"""A stopping server may fail one request on each of the 3 kept connections, and close it."""
 _CLOSE_CONNECTIONS = (
     "After SIGTERM, serve the requests that still come, with Connection: close, and close idle"
     " connections. A preStop sleep is not enough, because callers with a pool keep sending."
@@ -49,6 +53,7 @@ class KeptConnectionCheck(AdditionalCheck):
     @classmethod
     @override
     def applies_to(cls, main: Check) -> bool:
+        # After the loss of a leader or of all pods, requests must fail on any connection.
         if main.kind.costs_an_outage:
             return False
         kept = main.shown.kept
@@ -56,126 +61,144 @@ class KeptConnectionCheck(AdditionalCheck):
 
     @cached_property
     def kept(self) -> KeptConnection:
-        """What the requests met."""
+        """What the test requests on the kept connection met."""
         return self.main.shown.kept or KeptConnection()
+
+    @cached_property
+    @override
+    def result(self) -> AdditionalResult:
+        kept = self.kept
+        weakness = None
+        if errors := self._failing_server_errors:
+            evidence = (
+                f"a stopping pod kept a connection open, and answered it with errors"
+                f" ({kept.error}) for {in_seconds(errors.seconds)}"
+            )
+            weakness = Weakness(FAILS_KEPT_CONNECTIONS, evidence, _CLOSE_CONNECTIONS)
+        return AdditionalResult(
+            self._choose_effect(),
+            seconds=self._failing_seconds,
+            tries=max(kept.tries, kept.failed),
+            failed=kept.failed,
+            method=self.main.result.method,
+            fix=weakness,
+        )
+
+    def _choose_effect(self) -> Effect:
+        # A mesh takes its callers off a pod that has left its Service, so they get no such errors.
+        if not self.main.result.in_mesh:
+            # Only errors with a known cause, and so with a fix, fail the kill.
+            if self._has_stopped_before_proxy or self._failing_server_errors:
+                return Effect.FAILS
+            if self.is_beyond_limit:
+                return Effect.SUSPECTS
+            if self.has_excused_owners_path:
+                return Effect.WITHHOLDS_PASS
+        # The application was seen to stop before its proxy, even if these requests didn't suffer.
+        if self.main.has_weakness(STOPS_BEFORE_PROXY):
+            return Effect.WITHHOLDS_PASS
+        return Effect.PASSES
 
     @property
     def _is_eviction(self) -> bool:
         return facts_of(self.main.kind.action).is_graceful
 
     @property
-    def _seconds(self) -> float:
+    def _failing_seconds(self) -> float:
+        """The length of the longest run of failed requests, whoever sent the errors."""
         return self.kept.failures.seconds if self.kept.failures else 0.0
 
     @property
     def limit(self) -> float:
-        """For how many seconds the requests may fail."""
-        if self._stop_errors and self._seconds < EVICTION_LIMIT:
+        """For how many seconds the requests on the kept connection may fail."""
+        # The application's own errors have the stricter limit of an eviction.
+        if self._server_errors and self._failing_seconds < EVICTION_LIMIT:
             return EVICTION_LIMIT
         return STOP_LIMIT if self._is_eviction else CRASH_LIMIT
 
     @property
     def is_beyond_limit(self) -> bool:
         """Whether the requests failed for longer than this kind of failure must cost."""
-        is_long = self._seconds > STOP_LIMIT if self._is_eviction else self._seconds >= CRASH_LIMIT
-        return is_long or self.kept.has_hung
+        # chaosd gave up on a request, so the end of the failures is unknown.
+        if self.kept.has_hung:
+            return True
+        if self._is_eviction:
+            return self._failing_seconds > STOP_LIMIT
+        return self._failing_seconds >= CRASH_LIMIT
 
     @property
     def _has_stopped_before_proxy(self) -> bool:
         """Whether a proxy's errors went beyond the limit, and a weakness has their cause."""
         seconds = self.kept.proxy_errors.seconds if self.kept.proxy_errors else 0.0
+        # With a preStop sleep on the proxy alone, the errors begin at once.
         if self.main.has_weakness(STOPS_BEFORE_PROXY):
-            # With a sleep on the proxy alone, the errors begin at once.
             return seconds >= EVICTION_LIMIT
+        # Otherwise the limit is longer, because two containers never stop at the same time.
         return seconds > STOP_LIMIT and self.main.has_weakness(DROPS_CONNECTIONS)
 
     @property
-    def _stop_errors(self) -> Burst | None:
-        """The application's last 5xx, unless for a health check, which a stopping pod may fail."""
+    def _server_errors(self) -> Burst | None:
+        """The application's own 5xx answers as it stopped, however short."""
+        # A stopping pod may fail its health check.
         return None if self.main.result.is_health_check else self.kept.own_errors
 
     @property
-    def _own_errors(self) -> Burst | None:
-        """Those errors, if they went beyond the limit."""
-        errors = self._stop_errors
-        is_long = errors and errors.seconds >= EVICTION_LIMIT and errors.count >= _MIN_OWN_ERRORS
-        return errors if is_long else None
+    def _failing_server_errors(self) -> Burst | None:
+        """The application's own 5xx answers as it stopped, if they fail the kill."""
+        errors = self._server_errors
+        if errors and errors.seconds >= EVICTION_LIMIT and errors.count >= _MIN_SERVER_ERRORS:
+            return errors
+        return None
 
     @property
     def has_excused_owners_path(self) -> bool:
         """Whether the owner's path got 503s that only count as a failed readiness check."""
         return bool(self.kept.excused) and self.main.result.method is Method.PATH
 
-    def _describe_own_errors(self) -> Weakness | None:
-        if (errors := self._own_errors) is None:
-            return None
-        seen = (
-            f"a stopping pod kept a connection open, and answered it with errors"
-            f" ({self.kept.error}) for {in_seconds(errors.seconds)}"
-        )
-        return Weakness(FAILS_KEPT_CONNECTIONS, seen, _CLOSE_CONNECTIONS)
-
-    def _choose_effect(self) -> Effect:
-        # A mesh takes its callers off a pod that has left its Service.
-        if not self.main.result.in_mesh:
-            if self._has_stopped_before_proxy or self._own_errors:
-                return Effect.FAILS
-            if self.is_beyond_limit:
-                return Effect.SUSPECTS
-            if self.has_excused_owners_path:
-                return Effect.WITHHOLDS_PASS
-        has_unseen_harm = self.main.has_weakness(STOPS_BEFORE_PROXY)
-        return Effect.WITHHOLDS_PASS if has_unseen_harm else Effect.PASSES
-
-    @cached_property
-    @override
-    def result(self) -> AdditionalResult:
-        kept = self.kept
-        return AdditionalResult(
-            self._choose_effect(),
-            seconds=self._seconds,
-            tries=max(kept.tries, kept.failed),
-            failed=kept.failed,
-            method=self.main.result.method,
-            fix=self._describe_own_errors(),
-        )
-
     @property
     @override
     def over_limit_at(self) -> float | None:
-        kept = self.kept
-        if errors := self._own_errors:
+        if errors := self._failing_server_errors:
             return errors.first + EVICTION_LIMIT
-        run = kept.proxy_errors if self._has_stopped_before_proxy else kept.failures
-        limit = self.limit
-        if self._has_stopped_before_proxy and self.main.has_weakness(STOPS_BEFORE_PROXY):
-            limit = EVICTION_LIMIT
-        return run.first + limit if run else None
+        burst, limit = self.kept.failures, self.limit
+        if self._has_stopped_before_proxy:
+            burst = self.kept.proxy_errors
+            if self.main.has_weakness(STOPS_BEFORE_PROXY):
+                limit = EVICTION_LIMIT
+        return burst.first + limit if burst else None
 
     @override
     def is_cleared_by(self, later: Check, witnessed: Witnessed | None) -> bool:
+        # A later kill only shows a fix if it could have seen the same errors. Mere connections get
+        # no answers, and the application's own 5xx only count on the owner's path.
         had_requests = self.main.result.method in (Method.PROBE_PATH, Method.PATH)
         if had_requests and later.result.method is Method.CONNECTIONS:
             return False
-        if self._own_errors and not (later.shown.kept and later.result.method is Method.PATH):
+        has_kept_owners_path = later.shown.kept and later.result.method is Method.PATH
+        if self._failing_server_errors and not has_kept_owners_path:
             return False
         retest = KeptConnectionCheck(later)
         return retest.result.effect is not Effect.SUSPECTS or retest.is_excused_by(witnessed)
 
     @override
     def add_blind_spots(self, coverage: Coverage) -> Coverage:
-        main = self.main
-        if self.result.effect is Effect.FAILS and not main.is_measured:
+        """Add what these requests left open, with the step by which the owner can settle it."""
+        main, effect = self.main, self.result.effect
+        # The main check has no result, so the failure rests on these requests alone.
+        if effect is Effect.FAILS and not main.is_measured:
             return Coverage(Basis(main.result.method or Method.PROBE_PATH))
-        if self.result.effect is Effect.WITHHOLDS_PASS and self.has_excused_owners_path:
+        if effect is Effect.WITHHOLDS_PASS and self.has_excused_owners_path:
             step = Step.OTHER_PATH.text()
             spot = BlindSpot(main.workload, Blind.REQUESTS, "error responses", step)
             return replace(coverage, blind_spots=(spot, *coverage.blind_spots))
-        if self.result.effect is not Effect.SUSPECTS or main.has_weakness(PROXY_KEEPS_CONNECTIONS):
+        # Only errors of an unknown cause remain to be explained.
+        if effect is not Effect.SUSPECTS or main.has_weakness(PROXY_KEEPS_CONNECTIONS):
             return coverage
         spot = BlindSpot(main.workload, Blind.REQUESTS, "the cause of these errors")
+        # They may come from a proxy that chaosd didn't recognize.
         if self._is_eviction and not main.result.proxied:
             spot = replace(spot, step=Step.NAME_APPLICATION.text(guess="one of its containers"))
+        # They were all 503s of the readiness path, which may only mean "not ready".
         elif self.kept.may_be_unready:
             spot = replace(spot, step=Step.OTHER_PATH.text())
         elif main.result.grpc and self.kept.proxy_errors and not self._is_eviction:

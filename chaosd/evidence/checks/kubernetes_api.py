@@ -1,8 +1,12 @@
-"""Decides whether the Kubernetes API stalled when its etcd or an API server was hit.
+"""The main check of a kill of an API server, or of a member of the cluster's own etcd.
 
-Their users are the cluster's controllers, which lose their leader election after 10 s without an
-answer. So, for example, a stall of 1 s after the kill of etcd's leader passes, and one of 12 s
-fails. An API server on the victim's own node doesn't count.
+During such a kill, chaosd keeps sending test reads to each API server, and stores the longest
+*stall* of each: the time for which it answered no read. This check judges those figures.
+
+The API's users are the cluster's controllers, which lose their leader election after 10 s without
+an answer. So, for example, a stall of 1 s after the kill of etcd's leader passes, and one of 12 s
+fails. An API server on the victim's own node doesn't count. If such a stall can't be ruled out, as
+when chaosd itself was paused, the kill is not measured.
 """
 
 from collections.abc import Iterator
@@ -33,7 +37,7 @@ _SERVER_FIX = (
 
 
 class KubernetesApiCheck(Check):
-    """Fails a kill after which an API server on another node stalls up to the limit."""
+    """Fails a kill after which an API server on another node stalls for 10 s or more."""
 
     failure_code = API_STALLS
     histogram = "chaosd_kubernetes_api_stall_seconds"
@@ -53,12 +57,13 @@ class KubernetesApiCheck(Check):
         stall = max((server.stall for server in self.reads.judged), default=0.0)
         if stall >= STALL_LIMIT:
             return ServiceCheck(Served.NO, seconds=stall)
+        # No long stall was seen. That is only a pass if one would have been.
         if why := next(self._list_gaps(), None):
             return ServiceCheck(why=why, seconds=stall)
         return ServiceCheck(Served.YES, seconds=stall)
 
     def _list_gaps(self) -> Iterator[str]:
-        """Yield the reasons for which a stall up to the limit can't be ruled out."""
+        """Yield the reasons why a stall as long as the limit can't be ruled out."""
         if self.reads.why:
             yield self.reads.why
         if not self.reads.is_final:
@@ -68,6 +73,7 @@ class KubernetesApiCheck(Check):
         for server in self.reads.judged:
             if server.error:
                 yield f"chaosd could not read from {server} before the kill ({server.error})"
+            # `at_most` is the longest possible stall, with the times when chaosd couldn't send.
             elif STALL_LIMIT <= server.at_most <= server.stall + NOTICEABLE_STALL:
                 yield f"{server} stalled for about {STALL_LIMIT:g} s, too near the limit to judge"
             elif server.at_most >= STALL_LIMIT or server.reads == server.failed:
@@ -79,12 +85,14 @@ class KubernetesApiCheck(Check):
     @property
     @override
     def could_have_failed(self) -> bool:
-        # Whether clients leave a crashed API server is up to a balancer that chaosd doesn't see.
+        # Only etcd can pass. Whether clients leave a crashed API server is up to a load balancer
+        # that chaosd doesn't see.
         return self.is_of_etcd
 
     @property
     @override
     def coverage(self) -> Coverage:
+        # These are the blind spots: what even a pass leaves untested.
         spot = partial(BlindSpot, self.workload)
         spots = [spot(Blind.STAYS_DOWN, "a member that stays down")] if self.is_of_etcd else []
         why = None if self.is_of_etcd else "make sure that it drops an API server that is down"

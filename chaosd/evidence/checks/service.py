@@ -1,8 +1,14 @@
-"""Decides how much a Service check proves: the main check of an eviction, a crash or a drain.
+"""The main check of an eviction, a crash or a drain: did the workload's Service keep serving?
 
-The sampler has already stored whether the test requests passed. But a pass can be hollow. For
-example, a database accepts connections even after it has lost its data, and a proxy answers without
-its application. Such a pass is no proof, and the ``coverage`` names the step that would test more.
+During the kill, a sampler made *tries* of the Service: requests for a path that the owner named,
+requests for a probe's path, or mere connections. If it could send nothing, it read the Service's
+endpoints. Which of these a result rests on is its *basis*. The sampler has already stored whether
+the workload passed, and this module decides how much that proves.
+
+A pass can be hollow. For example, a database accepts connections even after it has lost its data,
+and a proxy answers without its application. Such a pass is no proof. The ``coverage`` lists what
+went untested as *blind spots*, each with the *step* by which the owner can test more. One such step
+is a *witness*: the owner's own client of the workload.
 """
 
 from collections.abc import Iterator
@@ -38,6 +44,7 @@ from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import listed
 
 _OUTAGE = ServiceCheck(Served.NO, method=Method.ENDPOINTS)
+"""The result of a workload whose Service was seen without a ready endpoint."""
 BEYOND_ENDPOINTS: dict[CheckCause | None, Step] = {
     CheckCause.OWNERS_PATH: Step.FIX_PATH,
     CheckCause.NOT_OPTED_IN: Step.OPT_IN,
@@ -68,22 +75,17 @@ class ServingCheck(Check):
 
     @override
     def judge(self) -> ServiceCheck:
+        # After the loss of a leader or of all pods, tries are only reported, and stored apart.
         if self.kind.costs_an_outage:
             return self.shown.outage or ServiceCheck()
-        stored = self.shown.checks.get(self.workload)
-        if stored is None:
-            # Only for kills without a check: terminating pods can serve while none is ready.
-            return _OUTAGE if self.has_weakness(NO_READY_ENDPOINT) else ServiceCheck()
-        return stored
-
-    @property
-    def _is_graceful(self) -> bool:
-        return facts_of(self.kind.action).is_graceful
+        if stored := self.shown.checks.get(self.workload):
+            return stored
+        # This never overrides a stored result: terminating pods can serve while none is ready.
+        return _OUTAGE if self.has_weakness(NO_READY_ENDPOINT) else ServiceCheck()
 
     @property
     @override
     def basis(self) -> Basis:
-        """What the result rests on."""
         if not self.is_measured:
             return Basis.NOTHING
         return basis_of_tries(self.result, Basis.ENDPOINTS)
@@ -91,10 +93,12 @@ class ServingCheck(Check):
     @property
     @override
     def could_have_failed(self) -> bool:
+        # A proxy may answer without its application, and a worker's port says nothing of its jobs.
         if self.result.stops_at_proxy or self.result.worker:
             return False
         basis = self.basis
-        if basis is Basis.CONNECTIONS:  # a store accepts them even after it has lost all its data
+        # A database accepts connections even after it has lost all its data.
+        if basis is Basis.CONNECTIONS:
             return not self.keeps_data
         return basis in (Basis.PROBE_PATH, Basis.PATH)
 
@@ -105,8 +109,8 @@ class ServingCheck(Check):
         if result.cause is CheckCause.OVERLOAD:
             return Weakness(TOO_LITTLE_CAPACITY, result.why, _ADD_CAPACITY)
         if result.cause is CheckCause.NODE_LOCAL:
-            seen = f"{result.why}, and had no serving pod on the victim's node"
-            return Weakness(NO_POD_ON_NODE, seen, _FALL_BACK)
+            evidence = f"{result.why}, and had no serving pod on the victim's node"
+            return Weakness(NO_POD_ON_NODE, evidence, _FALL_BACK)
         # A freeze's sampler stores a weakness of its own for this.
         if Routing.LISTS_UNREADY in result.routing and result.failed and not self.shown.freeze:
             seen = f"Service {result.service} sent requests to pods that were starting or stopping"
@@ -115,17 +119,18 @@ class ServingCheck(Check):
 
     @override
     def beside(self, witnessed: Witnessed) -> BesideWitness:
-        # The witness has been through any chance failover. For a store's other ports, a witness is
-        # what chaosd would advise.
-        seen = {Blind.FAILOVER}
+        # The witness has been through any failover that the kill happened to cause.
+        covered = {Blind.FAILOVER}
+        # For a database's other ports, and for real gRPC calls, chaosd would advise a witness.
         if self.keeps_data and self.basis is Basis.CONNECTIONS:
-            seen.add(Blind.PORTS)
+            covered.add(Blind.PORTS)
         if self.result.grpc and self.basis is Basis.PROBE_PATH:
-            seen.add(Blind.REQUESTS)
+            covered.add(Blind.REQUESTS)
         has_failed_tries = self.result.served is Served.NO and self.basis is not Basis.ENDPOINTS
         spots = super().beside(witnessed).blind_spots
         return BesideWitness(
-            tuple(spot for spot in spots if spot.code not in seen),
+            tuple(spot for spot in spots if spot.code not in covered),
+            # Tries that failed for longer than the owner tolerates count even beside a witness.
             is_replaced=not has_failed_tries or self.result.seconds <= witnessed.tolerance,
             is_proof=True,
         )
@@ -138,82 +143,101 @@ class ServingCheck(Check):
     @property
     @override
     def coverage(self) -> Coverage:
-        coverage = self._coverage_of_tries()
-        if Routing.SESSIONS not in self.result.routing:
+        result, basis = self.result, self.basis
+        # A worker takes its jobs from a queue or a clock, so no try tests its work.
+        if result.worker and not result.is_failover:
+            spots = unchecked_callers(self.workload, result, keeps_data=self.keeps_data)
+            coverage = Coverage(basis, result.port, tuple(spots), result.grpc)
+        elif basis in (Basis.NOTHING, Basis.ENDPOINTS):
+            coverage = Coverage(basis, blind_spots=tuple(self._list_spots_without_tries()))
+        else:
+            coverage = Coverage(basis, result.port, tuple(self._list_spots_of_tries()), result.grpc)
+        if Routing.SESSIONS not in result.routing:
             return coverage
         why = "its Service keeps each caller on one pod, and that pod's sessions may end with it"
         sessions = BlindSpot(self.workload, Blind.SESSIONS, "sessions", why=why)
         return replace(coverage, blind_spots=(sessions, *coverage.blind_spots))
 
-    def _coverage_of_tries(self) -> Coverage:
-        basis = self.basis
-        if self.result.worker and not self.result.is_failover:
-            spots = unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
-            return Coverage(basis, self.result.port, tuple(spots), self.result.grpc)
-        if basis in (Basis.NOTHING, Basis.ENDPOINTS):
-            return Coverage(basis, blind_spots=tuple(self._without_tries()))
-        return Coverage(basis, self.result.port, tuple(self._beyond_tries()), self.result.grpc)
-
-    def _without_tries(self) -> Iterator[BlindSpot]:
+    def _list_spots_without_tries(self) -> Iterator[BlindSpot]:
+        """Yield the blind spots of a check that has no result, or only read the endpoints."""
+        # The kill happened to hit a primary. Only a kill that aims at it times the failover.
         if self.result.is_failover:
-            yield self._spot(Blind.FAILOVER, "the failover", Step.KILL_LEADER)
+            yield self._build_spot(Blind.FAILOVER, "the failover", Step.KILL_LEADER)
         if self.basis is Basis.ENDPOINTS and Routing.NODE_LOCAL in self.result.routing:
             # Requests to another Service would go to other nodes, and so show nothing.
             why = "its Service is node-local, so chaosd watched the endpoints on the victim's node"
             yield BlindSpot(self.workload, Blind.CALLERS, "callers", why=why)
         elif self.basis is Basis.ENDPOINTS and not self.keeps_data:
             step = BEYOND_ENDPOINTS.get(self.result.cause, step_past_proxy(self.result))
-            yield self._spot(Blind.CALLERS, "callers", step)
+            yield self._build_spot(Blind.CALLERS, "callers", step)
         else:
             yield from unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
 
-    def _beyond_tries(self) -> Iterator[BlindSpot]:
-        # Most stores speak no HTTP, and their witness sends requests of their own kind.
-        is_store = self.keeps_data and self.basis is Basis.CONNECTIONS
-        if self.result.stops_at_proxy and not is_store:
-            yield self._spot(Blind.CALLERS, "the application", step_past_proxy(self.result))
-        elif not is_store:
-            yield from self._unchecked_requests()
-        if unchecked := self.result.unchecked:
-            ports = f"port{'s' if len(unchecked) > 1 else ''} {listed(unchecked)}"
-            if self.result.is_port_chosen:  # naming another would only swap them
-                why = "chaosd checks only the port in chaosd.io/check-service"
-                yield BlindSpot(self.workload, Blind.PORTS, ports, why=why)
-                return
-            port = f"{self.result.service}:{unchecked[0]}"
-            step = Step.NAME_PORT.text(port=port)
+    def _list_spots_of_tries(self) -> Iterator[BlindSpot]:
+        """Yield the blind spots of a check that sent connections or requests."""
+        result = self.result
+        # Most databases speak no HTTP, so no path would help. Their witness sends real requests.
+        is_database = self.keeps_data and self.basis is Basis.CONNECTIONS
+        if result.stops_at_proxy and not is_database:
+            yield self._build_spot(Blind.CALLERS, "the application", step_past_proxy(result))
+        elif not is_database:
+            yield from self._list_spots_of_responses()
+            yield from self._list_spots_in_flight()
+        # Only one of the Service's ports gets tries.
+        if not result.unchecked:
+            return
+        ports = f"port{'s' if len(result.unchecked) > 1 else ''} {listed(result.unchecked)}"
+        if result.is_port_chosen:  # naming another would only swap them
+            why = "chaosd checks only the port in chaosd.io/check-service"
+            yield BlindSpot(self.workload, Blind.PORTS, ports, why=why)
+        else:
+            step = Step.NAME_PORT.text(port=f"{result.service}:{result.unchecked[0]}")
             yield BlindSpot(self.workload, Blind.PORTS, ports, step)
 
-    def _unchecked_requests(self) -> Iterator[BlindSpot]:
-        """Yield what tries of the Service can't see. They are over in an instant."""
+    def _list_spots_of_responses(self) -> Iterator[BlindSpot]:
+        """Yield the blind spot of tries that didn't request a real page, if they didn't."""
+        result, basis = self.result, self.basis
+        # The owner has named a path, but it can't be used.
+        if basis is Basis.CONNECTIONS and result.cause is CheckCause.OWNERS_PATH:
+            fix = Step.FIX_CAUSE.text(why=result.why)
+            yield BlindSpot(self.workload, Blind.REQUESTS, "responses", fix)
+        elif basis is Basis.CONNECTIONS:
+            step = Step.ADD_CALLS if result.grpc else Step.ADD_PATH
+            yield self._build_spot(Blind.REQUESTS, "responses", step)
+        # At a gRPC port, chaosd can only send health calls.
+        elif basis is Basis.PROBE_PATH and result.grpc:
+            yield self._build_spot(Blind.REQUESTS, "real calls", Step.ADD_WITNESS)
+        elif basis is Basis.PROBE_PATH:
+            # The owner may have named a path already, but one that a probe requests too.
+            has_path = result.is_health_check or result.cause is CheckCause.READINESS_PATH
+            step = Step.OTHER_PATH if has_path else Step.ADD_PATH
+            yield self._build_spot(Blind.REQUESTS, "error responses", step)
+
+    def _list_spots_in_flight(self) -> Iterator[BlindSpot]:
+        """Yield the blind spot of long requests, which a stopping pod may cut off.
+
+        Tries are over in an instant, so only a request for a slow path can test that.
+        """
         shown = self.shown
-        looked_for = {*shown.passed, *shown.unknown, *(found.code for found in shown.weaknesses)}
-        is_grpc = self.result.grpc or CLOSES_WITHOUT_GOAWAY in looked_for  # which has no paths
-        if self.basis is Basis.CONNECTIONS:
-            yield self._unchecked_responses()
-        elif self.basis is Basis.PROBE_PATH:
-            yield self._unchecked_pages()
-        was_checked = CUTS_REQUESTS in looked_for and CUTS_REQUESTS not in shown.unknown
         # A crash or a freeze must cost the requests in flight.
-        if self._is_graceful and not was_checked:
-            yield self._unchecked_in_flight(is_grpc=is_grpc)
+        if not facts_of(self.kind.action).is_graceful:
+            return
+        judged = {*shown.passed, *(weakness.code for weakness in shown.weaknesses)}
+        if CUTS_REQUESTS in judged and CUTS_REQUESTS not in shown.unknown:
+            return
+        spot = BlindSpot(self.workload, Blind.IN_FLIGHT, "requests in flight")
+        # gRPC has no paths, so there is no step. GOAWAY is only looked for at such a port.
+        if self.result.grpc or CLOSES_WITHOUT_GOAWAY in {*judged, *shown.unknown}:
+            yield spot
+        elif self.result.in_mesh:
+            yield replace(spot, why="chaosd sends no slow requests through a mesh")
+        elif why := shown.unknown.get(CUTS_REQUESTS):
+            yield replace(spot, step=Step.FIX_CAUSE.text(why=why))
+        else:
+            step = Step.ADD_SLOW_PATH if follows_pod(self.kind) else Step.EVICT_WITH_SLOW_PATH
+            yield replace(spot, step=step.text())
 
-    def _unchecked_responses(self) -> BlindSpot:
-        if self.result.cause is CheckCause.OWNERS_PATH:
-            fix = Step.FIX_CAUSE.text(why=self.result.why)
-            return BlindSpot(self.workload, Blind.REQUESTS, "responses", fix)
-        step = Step.ADD_CALLS if self.result.grpc else Step.ADD_PATH
-        return self._spot(Blind.REQUESTS, "responses", step)
-
-    def _unchecked_pages(self) -> BlindSpot:
-        result = self.result
-        if result.grpc:
-            return self._spot(Blind.REQUESTS, "real calls", Step.ADD_WITNESS)
-        has_path = result.is_health_check or result.cause is CheckCause.READINESS_PATH
-        step = Step.OTHER_PATH if has_path else Step.ADD_PATH
-        return self._spot(Blind.REQUESTS, "error responses", step)
-
-    def _spot(self, code: Blind, what: str, step: Step) -> BlindSpot:
+    def _build_spot(self, code: Blind, what: str, step: Step) -> BlindSpot:
         """Build a blind spot, with a command if the step is to name a path."""
         spot = BlindSpot(self.workload, code, what, step.text())
         if step not in (Step.ADD_PATH, Step.OTHER_PATH):
@@ -224,37 +248,29 @@ class ServingCheck(Check):
         command = write_path_command(self.workload, self.result.route_path, overwrites=has_path)
         return replace(spot, command=command)
 
-    def _unchecked_in_flight(self, *, is_grpc: bool) -> BlindSpot:
-        spot = BlindSpot(self.workload, Blind.IN_FLIGHT, "requests in flight")
-        if is_grpc:
-            return spot
-        if self.result.in_mesh:
-            return replace(spot, why="chaosd sends no slow requests through a mesh")
-        if why := self.shown.unknown.get(CUTS_REQUESTS):
-            return replace(spot, step=Step.FIX_CAUSE.text(why=why))
-        step = Step.ADD_SLOW_PATH if follows_pod(self.kind) else Step.EVICT_WITH_SLOW_PATH
-        return replace(spot, step=step.text())
-
 
 def step_past_proxy(result: ServiceCheck) -> Step:
-    """The step after which the check reaches the application."""
+    """Choose the step after which tries reach the application, and not only a proxy before it."""
     proxied = result.proxied
     if result.cause is CheckCause.OWNERS_PATH:
         return Step.FIX_PATH
     if result.cause is CheckCause.MESH_REFUSES:
         return Step.ADMIT_TO_MESH
+    # chaosd knows a request that gets past the proxy, but the policy asks only for connections.
     if proxied and proxied.reach is Reach.NOT_ASKED:
         return Step.ADD_CALLS
+    # It sent such a request, and this kill didn't show whether that got past.
     if proxied and proxied.reach is Reach.UNCLEAR:
         return Step.REPEAT
+    # A path needs a port that speaks HTTP/1.1.
     if result.lacks_http:
         return Step.ADD_WITNESS
-    has_own_pages = proxied and (proxied.container or proxied.request)
-    return Step.PATH_PAST_PROXY if has_own_pages else Step.ADD_PATH
+    may_proxy_answer_path = proxied and (proxied.container or proxied.request)
+    return Step.PATH_PAST_PROXY if may_proxy_answer_path else Step.ADD_PATH
 
 
 def follows_pod(kind: FailureKind) -> bool:
-    """Whether such a kill shows how one pod stops, and how its successor starts."""
+    """Whether a kill of this kind shows how one pod stops, and how its successor starts."""
     return kind.extent is Extent.ONE and facts_of(kind.action).removes_pod
 
 

@@ -1,7 +1,14 @@
-"""Chooses the checks of a kill, so that no other code asks for an action by its name.
+"""Chooses and builds the checks of a kill, so that no other code asks for an action by its name.
 
-For example, the eviction of one pod gets the Service check. The eviction of a leader must cost an
-outage, so the failover judges it, and the Service check is only reported.
+A *check* judges one workload by a kill's stored measurements (``Shown``). Each kill has one *main*
+check. For example, the eviction of one pod gets the Service check, which judges chaosd's test
+requests. The eviction of a leader must cost an outage, so the time of the failover judges it, and
+the Service check is only reported. *Additional* checks are further views, which say themselves
+whether they apply.
+
+Whoever reads a kill calls :func:`checks_of` with its record for the history, or
+:func:`checks_of_intent` with its record in the ledger. :mod:`chaosd.evidence.measurement` then
+weighs the checks against each other.
 """
 
 from collections.abc import Mapping
@@ -34,6 +41,7 @@ CHECKS: dict[CheckName, type[Check]] = {
     CheckName.CUT: CutCheck,
     CheckName.DEAD_NODE: DeadNodeCheck,
 }
+"""The class of each check that an action can name as its own."""
 ADDITIONAL_CHECKS: list[type[AdditionalCheck]] = [
     FrontDoorCheck,
     CallersCheck,
@@ -47,14 +55,17 @@ _BY_EXTENT: dict[Extent, type[Check]] = {Extent.LEADER: FailoverCheck, Extent.AL
 def check_types(kind: FailureKind, shown: Shown | None = None) -> tuple[type[Check], ...]:
     """Return the check classes for a kind: the main one, then those that are only reported.
 
-    Only what a kill has ``shown`` says whether it hit something that the Kubernetes API needs,
-    or left out a drain.
+    Without the kill's measurements, ``shown``, it goes by the kind alone.
     """
+    # Only the measurements say whether the victim was something that the Kubernetes API needs, or
+    # whether a node went down without a drain.
     if shown and shown.kubernetes_api:
         return (KubernetesApiCheck,)
-    is_dead = shown is not None and shown.without_drain
-    own = CHECKS[CheckName.DEAD_NODE if is_dead else facts_of(kind.action).check]
-    return (_BY_EXTENT[kind.extent], own) if kind.extent in _BY_EXTENT else (own,)
+    is_node_dead = shown is not None and shown.without_drain
+    action_check = CHECKS[CheckName.DEAD_NODE if is_node_dead else facts_of(kind.action).check]
+    if kind.extent in _BY_EXTENT:
+        return (_BY_EXTENT[kind.extent], action_check)
+    return (action_check,)
 
 
 def build_checks(
@@ -66,10 +77,15 @@ def build_checks(
     keeps_data: bool,
     outages: Mapping[str, int | None] | None = None,
 ) -> tuple[Check, ...]:
-    """Build the checks of one workload. ``is_own``: the kill was aimed at it."""
+    """Build a workload's main check, followed by those that are only reported.
+
+    ``is_own`` says whether the kill was aimed at this workload, and not at its node, for example.
+    """
     if is_own:
         shown = with_traffic_findings(shown, workload)
     else:
+        # Weaknesses, and figures such as a frozen pod's, belong to the workload that the kill was
+        # aimed at. Another one gets only what is stored by workload, or is true of the whole kill.
         shown = Shown(
             checks=doubt_drained_checks(shown) if shown.traffic else shown.checks,
             failover=shown.failover,
@@ -95,9 +111,9 @@ def additional_checks(main: Check) -> tuple[AdditionalCheck, ...]:
 def checks_of(
     kill: Kill, workload: str | None = None, shown: Shown | None = None
 ) -> tuple[Check, ...]:
-    """The checks of a workload that a kill hit; by default, of the one that it was aimed at.
+    """Build the checks of a workload that a kill hit; by default, of the one it was aimed at.
 
-    ``shown`` takes the place of all that the kill showed.
+    ``shown``, if given, takes the place of the kill's own measurements.
     """
     name = workload or kill.workload
     return build_checks(
@@ -111,7 +127,7 @@ def checks_of(
 
 
 def checks_of_intent(intent: Intent, workload: str) -> tuple[Check, ...]:
-    """Build the checks of a workload from an intent, which needs no verdict."""
+    """Build the checks of a workload from a kill's record in the ledger, even an open one."""
     return build_checks(
         workload,
         kind_of_failure(intent),
@@ -123,8 +139,9 @@ def checks_of_intent(intent: Intent, workload: str) -> tuple[Check, ...]:
 
 
 def _time_outages(kill: Kill | Intent) -> dict[str, int | None]:
+    """Return each workload that lost all its pods with a dead node, and its seconds to recover."""
     if not (kill.shown.without_drain and kill.node_pods):
         return {}
-    # A record has already left out the workloads that lacked a pod before.
+    # Workloads that lacked a pod before don't count. A Kill has already left them out.
     names = kill.outages.keys() - (kill.incomplete if isinstance(kill, Intent) else ())
     return {name: kill.node_pods.fate_of(name).seconds for name in names}
