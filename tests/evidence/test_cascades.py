@@ -2,7 +2,8 @@
 
 import pytest
 
-from chaosd.evidence.cascades import count_placebo, describe_bystanders, find_falls
+from chaosd.evidence.cascades import count_placebo, find_falls
+from chaosd.evidence.wording.findings.bystanders import describe_bystanders
 from chaosd.ledger.cascades import CascadePlacebos
 from chaosd.ledger.shown import Bystanders, Hurt
 

@@ -11,7 +11,7 @@ import pytest
 from msgspec import inspect
 from msgspec.structs import replace
 
-from chaosd.evidence.cascades import describe_bystanders
+from chaosd.evidence.wording.findings.bystanders import describe_bystanders
 from chaosd.history.gaps import copied_so_far, find_ledger_gap
 from chaosd.history.records import Kill, Piece, Sums
 from chaosd.ledger import rules

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from chaosd.config.model import Select
-from chaosd.evidence.cascades import Cascades, describe_bystanders
+from chaosd.evidence.cascades import Cascades
+from chaosd.evidence.wording.findings.bystanders import describe_bystanders
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Bystanders
 from chaosd.measure.aftermath.bystanders import MAX_NAMESPACES, MAX_PODS

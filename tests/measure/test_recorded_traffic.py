@@ -18,7 +18,7 @@ from chaosd.measure.traffic.count import Window, summarize
 from chaosd.measure.traffic.sources import SOURCES
 from chaosd.measure.traffic.store import STEP, RequestCounter, Steps, Timeline
 
-COUNTER = RequestCounter(SOURCES[0], (), scrape=30)
+COUNTER = RequestCounter(SOURCES[0], (), scrape_seconds=30)
 LINES = Path(__file__).with_name("recorded_traffic.jsonl").read_text().splitlines()
 KILLS = {kill["service"]: kill for kill in map(json.loads, LINES)}
 
@@ -28,11 +28,13 @@ def count(kill: dict[str, Any]) -> Counted:
         steps: Counter[int] = Counter()
         for gateway in kill["gateways"]:
             for scrape, growth in enumerate(gateway[name], 1):
-                steps[math.ceil((gateway["first"] + scrape * COUNTER.scrape) / STEP)] += growth
+                steps[math.ceil((gateway["first"] + scrape * COUNTER.scrape_seconds) / STEP)] += (
+                    growth
+                )
         return steps
 
     timeline, window = Timeline(read("requests"), read("errors")), Window(kill["recovered"])
-    counts = summarize(timeline, COUNTER, window, window.seconds([COUNTER]))
+    counts = summarize(timeline, COUNTER, window, window.end_seconds([COUNTER]))
     return Counted((counts,), pods=kill["pods"])
 
 

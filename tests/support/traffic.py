@@ -43,6 +43,6 @@ def ask(
     window, now = Window(None if unavoidable else 5.0), time.time()
     with closing(Client()) as client:
         counters = Store(client, server, late).find_counters("shop", service, ports)
-        late += AFTER - window.seconds(counters) + time.time() - now
+        late += AFTER - window.end_seconds(counters) + time.time() - now
         sources = count_service(Store(client, server, late), counters, window)
     return findings_of(Counted(sources, unavoidable, emptied, pods=2))

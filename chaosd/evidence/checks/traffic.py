@@ -19,9 +19,9 @@ from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult,
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.codes import FAILS, KEEPS_FAILING
 from chaosd.evidence.coverage import Basis, Coverage
+from chaosd.evidence.fixes.real_traffic import describe_briefly
 from chaosd.evidence.traffic_findings import describe_other_kill, find_real_errors
 from chaosd.evidence.traffic_rule import is_harm_repeated, judge_traffic
-from chaosd.evidence.wording.findings.real_traffic import describe_briefly
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.shown import Served
 from chaosd.ledger.traffic import Counted, RealErrors
