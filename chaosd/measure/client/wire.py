@@ -6,6 +6,7 @@ gRPC clients are subclasses of :class:`Wire`. Each failure is an OSError, which 
 into a sample. :class:`Silence` lets it tell a pod that hangs from a slow network.
 """
 
+import encodings.idna  # noqa: F401 - else the first TLS connection imports it, during a kill
 import socket
 import ssl
 from collections.abc import Iterator
