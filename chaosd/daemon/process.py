@@ -33,6 +33,7 @@ GRACE = 20.0
 """Real seconds that stopping may take. A pod has 30 by default (terminationGracePeriodSeconds)."""
 _STANDBY_GRACE = 2.0
 """The same for a standby, which has nothing to settle and no lease to release."""
+_REVIEW_GRACE = 1.0
 
 
 class Process:
@@ -132,7 +133,8 @@ class Process:
         for loop in self._loops:
             loop.stop()
         for loop in self._loops:
-            loop.join()
+            # The next leader repeats what the review leaves undone, and needs the Lease for undos.
+            loop.join(_REVIEW_GRACE if loop is self._review_loop else None)
         self.lead.release()
 
     def unhealthy(self) -> tuple[str, ...]:

@@ -189,9 +189,6 @@ class WorkState:
     ``Lead`` copies it from the Lease in a standby."""
     surveys: Mapping[str, Survey] = field(default_factory=dict)
     """The newest count of each policy's candidates. Written by ``Context.surveyed``."""
-    unjudged: Reasons = ()
-    """Why nothing may be killed, if the ledger's list of broken pods may be incomplete. Written by
-    ``Context.change``, which tries again with each change."""
 
 
 @dataclass(slots=True)

@@ -103,6 +103,7 @@ class Steps:
         if why or configuration is None:
             return why
         objections = under_way_reasons(context.guards, configuration, intent, now)
+        objections += context.unjudged_reasons(current.ledger)
         return objections[0].text if objections else None
 
     def take(self, current: LedgerVersion, intent: Intent, planned: Next, victim: Victim) -> bool:

@@ -16,6 +16,7 @@ from chaosd.evidence.completeness import (
 from chaosd.history.records import HistoryUnreadable
 from chaosd.kill.context import Context
 from chaosd.kill.probe_blame import probe_phase
+from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.rules import prune
 from chaosd.ledger.store import LedgerUnusable, LedgerVersion, full_reasons
 from chaosd.review.healed_pods import forget_healed_pods
@@ -52,7 +53,12 @@ class Archive:
         forget_healed_pods(context)
         keep = longest_retention(configuration)
         needs = needs_of(configuration, context.plan.rates)
-        if context.try_change("prune the ledger", lambda ledger: prune(ledger, now, keep, needs)):
+
+        def forget(ledger: Ledger) -> Ledger:
+            # If this raises, a cut whose broken pod isn't listed yet stays in the ledger.
+            return prune(context.reviewer.note_broken_pods(ledger), now, keep, needs)
+
+        if context.try_change("prune the ledger", forget):
             self._pruned_at = boot
             self._pruned_by_survey = is_surveyed
 

@@ -3,17 +3,25 @@
 from contextlib import suppress
 from dataclasses import replace
 from datetime import timedelta
+from threading import Event
 
 import pytest
 
 from chaosd.daemon.process import Process as Daemon
 from chaosd.kill.log_events import IntentEvent
-from chaosd.ledger.ledger import Result, Verdict
+from chaosd.ledger.ledger import Result
 from chaosd.reasons import Code
+from chaosd.sandbox.server import AcceleratedClock
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot
-from tests.daemon.site import only_web
+from tests.daemon.inside import Inside
+from tests.daemon.site import Site, only_web
+from tests.support import scenarios
+from tests.support.consent import TO_LOST_JOBS
+from tests.support.failing import stayed_broken
 from tests.support.scenes import drains, freezes, troubles
-from tests.support.scenes.scene import Scene, codes, only
+from tests.support.scenes.cuts import CUT, allow_cuts
+from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.scene import Scene, codes, configured, only, policy
 from tests.support.tape import Tape
 
 
@@ -138,25 +146,73 @@ def test_nothing_is_killed_if_nobody_can_say_whom_to_spare():
     assert process.attempt().result == "killed"
 
 
-def test_nothing_is_killed_while_broken_pods_may_be_missing_from_the_ledger():
-    scene, process = web_scene()
+def unjudged_cut():
+    """A cut has left one of two pods broken, while the reviewer couldn't say so."""
+    scene = Scene(configured(CUT, policy("evict"), helper=HELPER), two_pods)
+    process = scene.leader(without=("plan",))
+    process.attempt()
+    scene.run(120)
     reviewer = break_reviewer(process, "note_broken_pods")
-    assert process.attempt().result == "killed"
-    scene.run(30)
-    assert only(scene).verdict is Verdict.RECOVERED
-    assert codes(process.attempt()) == {Code.UNREADABLE}
+    process.context.showed(only(scene).id, stayed_broken("shop/Deployment/web"))
+    assert not scene.ledger().broken
+    return scene, process, reviewer
+
+
+def two_pods(cluster):
+    scenarios.namespace(cluster, HELPERS)
+    scenarios.deployment(cluster, "shop", "web", 2, opt_in=True, annotations=TO_LOST_JOBS)
+    allow_cuts(cluster, "dns")
+
+
+@pytest.mark.parametrize("is_fixed", [False, True])
+def test_nothing_is_killed_while_broken_pods_may_be_missing_from_the_ledger(is_fixed):
+    _, process, reviewer = unjudged_cut()
+    if is_fixed:  # but the ledger hasn't been written since
+        reviewer.job = None
+    assert codes(process.attempt(policy="evict")) == {Code.UNREADABLE}
     assert "judge earlier kills: Bug " in process.tape.failures
+
+
+def test_a_cut_is_kept_until_it_could_be_judged():
+    scene, process, reviewer = unjudged_cut()
+    broken = only(scene).victim
+    scene.clock.advance(timedelta(days=2))
+    for _ in range(60):
+        run_second(scene)
+    assert process.context.leading
     reviewer.job = None
-    scene.run(610)  # the next pruning changes the ledger
-    assert process.attempt().result == "killed"
+    scene.run(10)
+    assert [pod.uid for pod in scene.ledger().broken.values()] == [broken.uid]
+    assert not scene.ledger().outcomes
 
 
-def test_a_drain_evicts_no_further_pod_while_broken_pods_may_be_missing():
+def test_a_drain_is_called_off_once_broken_pods_may_be_missing():
     scene, process = drains.begun()
-    break_reviewer(process, "note_broken_pods")
     process.attempt(policy="nodes")
-    scene.run(300)
-    assert (scene.victims(), drains.taints(scene)) == ([], [])
+    break_reviewer(process, "note_broken_pods")
+    assert seconds_until(scene, lambda: not drains.taints(scene)) < drains.HOLD
+    assert scene.victims() == []
+
+
+@pytest.mark.slow
+def test_a_hanging_review_does_not_keep_the_lease(tmp_path):
+    hangs, ends = Event(), Event()
+
+    def hang(_):
+        hangs.set()
+        site.bell.ring()
+        ends.wait()
+
+    clock = AcceleratedClock()
+    with Site(tmp_path, fill=only_web, now=clock.now) as site:
+        daemon = Inside(site, clock, "a")
+        daemon.context = replace(daemon.context, make_event=hang)
+        daemon.process = Daemon(daemon.context, daemon.connection)
+        with daemon:
+            site.until(hangs.is_set)
+            assert daemon.stop()
+        ends.set()
+        assert not site.lease().holder_identity
 
 
 def test_an_error_in_wording_loses_no_other_event_count_or_record():

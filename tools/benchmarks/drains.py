@@ -18,6 +18,7 @@ from chaosd.kill.attempt import BEGUN, Attempts
 from chaosd.kill.observer import Observer
 from chaosd.ledger import store
 from chaosd.ledger.ledger import Intent
+from chaosd.review.follow_up import FollowUp
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.controllers import Controllers
 from chaosd.sandbox.pods import STOP, Timings
@@ -153,12 +154,13 @@ def drain_with_chaosd(shop: Shop) -> DrainCost:
         if outcome.result != BEGUN:
             raise RuntimeError(f"the drain did not begin: {outcome}")
         tally.count_attempt()
-        observer = Observer(context)
+        observer, follow_up = Observer(context), FollowUp(context)
         seconds = 0.0
         while (intent := _read_intent(server.cluster)).verdict is None:
             if intent.result is not None:
                 seconds = seconds or time.monotonic() - begin
             wake = observer.step()
+            follow_up.step()
             tally.count_observer_step(intent)
             if time.monotonic() > renewed + _RENEW_SECONDS:
                 lead.step()
