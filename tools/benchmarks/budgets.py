@@ -6,21 +6,17 @@ Only what a slow or busy machine doesn't change has a budget:
 - memory, as a ratio to the figure's own baseline, or else to the yardstick;
 - the ratio of two CPU times that were measured in turns (``Figure.is_paired``).
 
-Any other time is reported with its goal, and never fails a run. Ratios differ between versions of
-Python, so each version may have budgets of its own.
+Any other time is reported with its goal, and never fails a run.
 """
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from sysconfig import get_python_version
 
 from tools.benchmarks.figures import Budget, Figure, full_names
 
-FILE = Path(__file__).with_name(f"budgets-{get_python_version()}.json")
-_DEFAULTS = "budgets-3.13.json"
-"""The complete set. It applies to each figure that another version hasn't recorded."""
+FILE = Path(__file__).with_name("budgets.json")
 _TIME_HEADROOM = 2.0
 """Another processor or a busy neighbor slows one kind of work more than another, so even paired
 times can only show a doubling, or growth that is worse than linear."""
@@ -31,9 +27,8 @@ type Limits = Mapping[str, float]
 
 
 def read_budgets(file: Path = FILE) -> dict[str, Limits]:
-    """The budgets of each benchmark that has some: those in ``file``, or else the defaults."""
-    defaults, own = _read_file(file.with_name(_DEFAULTS)), _read_file(file)
-    return {name: {**defaults.get(name, {}), **own.get(name, {})} for name in defaults | own}
+    """Return the budgets of each benchmark that has some."""
+    return json.loads(file.read_text(encoding="utf-8"))
 
 
 def apply_budgets(figures: Sequence[Figure], yardstick: float, limits: Limits) -> Iterator[Figure]:
@@ -50,22 +45,19 @@ def apply_budgets(figures: Sequence[Figure], yardstick: float, limits: Limits) -
 
 def record_budgets(benchmark: str, figures: Sequence[Figure], file: Path = FILE) -> None:
     """Store what these figures cost, with headroom, as the budgets of their benchmark."""
-    limits = dict(_read_file(file).get(benchmark, {}))  # this run may lack kubectl
+    budgets = read_budgets(file)
+    limits = dict(budgets.get(benchmark, {}))  # this run may lack kubectl
     for name, figure in zip(full_names(figures), figures, strict=True):
         if figure.budget:
             headroom = _TIME_HEADROOM if figure.is_time else _OTHER_HEADROOM
             limits[name] = float(f"{figure.budget.cost * headroom:.3g}")
-    budgets = {**_read_file(file), benchmark: limits}
+    budgets[benchmark] = limits
     file.write_text(json.dumps(budgets, indent=2, ensure_ascii=False) + "\n", encoding="utf-8")
 
 
 def misses_hard_goal(figure: Figure) -> bool:
     """Whether it misses a goal for memory or a count, which a slow machine doesn't excuse."""
     return figure.met is False and not figure.is_time
-
-
-def _read_file(file: Path) -> dict[str, Limits]:
-    return json.loads(file.read_text(encoding="utf-8")) if file.exists() else {}
 
 
 def _is_judged(figure: Figure) -> bool:

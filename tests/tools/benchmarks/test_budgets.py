@@ -72,12 +72,3 @@ def test_only_what_is_worse_in_both_runs_counts(limits):
 def test_each_benchmark_has_budgets():
     recorded = {name for name, limits in read_budgets().items() if limits}
     assert recorded == set(BENCHMARKS) - set(ONLY_GOALS)
-
-
-def test_recording_on_one_python_leaves_the_budgets_of_the_others(tmp_path):
-    image, older, newer = (tmp_path / f"budgets-3.{minor}.json" for minor in (13, 11, 14))
-    record_budgets("it", run({}), image)
-    before = read_budgets(image)
-    record_budgets("it", run({}, peak=200)[:2], older)
-    assert read_budgets(image) == read_budgets(newer) == before
-    assert read_budgets(older)["it"] == before["it"] | {"scan / memory": 4.4}
