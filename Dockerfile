@@ -1,5 +1,5 @@
 # The image of chaosd. Base images and packages come from the registries that your builder is set up
-# for. `--build-arg BASE=python:3.15-slim` takes the newest build of it, or another Python from 3.11 on.
+# for. `--build-arg BASE=python:3.15-slim` takes the newest build of it.
 ARG BASE=python:3.15-slim@sha256:65a65fc7b30b06cb6df4930fd4650697cb23f4c2698ab81fc87e4b031bc36928
 
 FROM ${BASE} AS build

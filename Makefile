@@ -8,12 +8,11 @@ LOCK_WITH := uv==0.14.1
 AUDIT_WITH := pip-audit==2.10.1
 WORKERS ?= 2
 
-# The first Python that starts (a version manager's shim may be there and fail), is new enough,
-# and, if there is one, can make virtual environments. `make PYTHON=...` names another.
-PYTHON ?= $(shell for need in ensurepip sys; do \
-	for python in python3 python3.15 python3.14 python3.13 python3.12 python3.11; do \
-	"$$python" -c "import sys, $$need; sys.exit(sys.version_info < (3, 11))" >/dev/null 2>&1 \
-	&& { echo "$$python"; exit; }; done; done)
+# The first Python that starts (a version manager's shim may be there and fail), and is new enough.
+# `make PYTHON=...` names another.
+IS_NEW_ENOUGH := import sys; sys.exit(sys.version_info < (3, 15))
+PYTHON ?= $(shell for python in python3 python3.15; do \
+	"$$python" -c '$(IS_NEW_ENOUGH)' >/dev/null 2>&1 && { echo "$$python"; exit; }; done)
 
 export PIP_DISABLE_PIP_VERSION_CHECK := 1
 # Many containers set this. Each of the tests' thousands of processes would then compile chaosd again.
@@ -210,22 +209,24 @@ manifests: tools-deploy ## Render deploy/manifests from the chart again
 venv: $(READY) ## Create .venv
 
 find-python:
-	@test -n "$(PYTHON)" || { \
-		echo "chaosd needs Python 3.11 or newer, and found none on the PATH."; \
-		echo "Install one (Debian, Ubuntu: apt-get install python3 python3-venv), or say make PYTHON=/path/to/python."; \
-		exit 1; } >&2
-	@"$(PYTHON)" -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { \
-		echo "$(PYTHON) does not start or is older than 3.11; chaosd needs Python 3.11 or newer."; \
+	@"$(PYTHON)" -c '$(IS_NEW_ENOUGH)' 2>/dev/null || { \
+		echo "chaosd needs Python 3.15 or newer, $(if $(PYTHON),and $(PYTHON) is older or doesn't start,and found none on the PATH)."; \
+		echo "Your system's packages may be too old. Install it in one of these ways, and run make again:"; \
+		echo "  uv python install 3.15                      # https://docs.astral.sh/uv/"; \
+		echo "  pyenv install 3.15"; \
+		echo "  conda create -n chaosd -c conda-forge python=3.15 && conda activate chaosd"; \
+		echo "  an installer from https://www.python.org/downloads/"; \
+		echo "If it isn't on the PATH, run make PYTHON=/path/to/python3.15."; \
 		exit 1; } >&2
 	@"$(PYTHON)" -c 'import ensurepip' 2>/dev/null || { \
 		echo "$(PYTHON) can't make virtual environments."; \
-		echo "On Debian and Ubuntu: apt-get install python3-venv (or pythonX.Y-venv for that version)."; \
+		echo "On Debian and Ubuntu: apt-get install python3.15-venv"; \
 		exit 1; } >&2
 	@echo "Python: $(PYTHON), $$("$(PYTHON)" --version 2>&1)"
 
 # Made again when the requirements change, so that nothing unpinned stays behind; also when the
-# interpreter that it was made from is gone. Compiled apart, because pip uses one core for it.
-ifneq ($(shell $(BIN)/python -c 'print("runs")' 2>/dev/null),runs)
+# interpreter that it was made from is gone or too old. Compiled apart, because pip uses one core for it.
+ifneq ($(shell $(BIN)/python -c '$(IS_NEW_ENOUGH)' 2>/dev/null && echo usable),usable)
 .PHONY: $(VENV)/.requirements
 endif
 $(VENV)/.requirements: requirements-dev.txt
@@ -241,9 +242,9 @@ $(READY): $(VENV)/.requirements pyproject.toml
 	@$(BIN)/python -m pip install --quiet --no-deps --no-build-isolation -e .
 	@touch $@
 
-# Universal: one file for every platform and every Python from 3.11 on. Newest releases each time.
+# Universal: one file for every platform. Newest releases each time.
 COMPILE = $(LOCK_VENV)/bin/uv pip compile pyproject.toml --quiet --upgrade --universal \
-	--python-version 3.11 --generate-hashes --no-header --no-emit-index-url \
+	--python-version 3.15 --generate-hashes --no-header --no-emit-index-url \
 	--no-emit-find-links --annotation-style line
 
 audit: ## Look for known vulnerabilities in the pinned packages (asks PyPI)
@@ -253,7 +254,7 @@ audit: ## Look for known vulnerabilities in the pinned packages (asks PyPI)
 	$(LOCK_VENV)/bin/pip-audit --strict --disable-pip --require-hashes --progress-spinner off \
 		--requirement requirements.txt --requirement requirements-aws.txt --requirement requirements-build.txt
 
-lock: ## Pin the newest releases again (requirements*.txt)
+lock: ## Pin the newest releases again (requirements*.txt, and those of the site)
 	@$(MAKE) --no-print-directory find-python PYTHON="$(PYTHON)"
 	"$(PYTHON)" -m venv --clear $(LOCK_VENV)
 	@$(LOCK_VENV)/bin/python -m pip install --quiet $(LOCK_WITH)
@@ -262,6 +263,8 @@ lock: ## Pin the newest releases again (requirements*.txt)
 	$(COMPILE) --extra witness --group dev --constraint requirements.txt --output-file requirements-dev.txt
 	$(filter-out pyproject.toml,$(COMPILE)) --group build --constraint requirements-dev.txt \
 		--output-file requirements-build.txt
+	$(filter-out pyproject.toml,$(COMPILE)) --group site --constraint requirements-dev.txt \
+		--output-file tools/site/requirements.txt
 	@rm -rf $(LOCK_VENV)
 
 clean: ## Remove .venv and generated files

@@ -19,7 +19,7 @@ jobs:
       fail-fast: false
       matrix:
         # All of `.ci/run --full`, which a test checks.
-        suite: [test-newcomer, test, test-slow, walks, planted, site, test-deploy, test-real, test-browser, test-e2e, demo]
+        suite: [test, test-slow, walks, planted, site, test-deploy, test-real, test-browser, test-e2e, demo]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     permissions:
@@ -31,8 +31,7 @@ jobs:
           fetch-depth: 0 # tests of upgrades run the code of the last release
       - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
         with:
-          # The oldest that chaosd supports, and the image's.
-          python-version: ${{ matrix.suite == 'test-newcomer' && '3.11' || '3.15' }}
+          python-version: "3.15"
       # Only tests use this cache. The jobs that publish a release have none.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
