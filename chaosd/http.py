@@ -432,7 +432,7 @@ def client_context() -> ssl.SSLContext:
     """Create the TLS context for an outgoing connection. The caller loads the CAs to trust.
 
     It checks chain, name and dates, and needs TLS 1.2 or later, as Kubernetes' own clients do.
-    Python 3.13's default context would refuse certificates without key identifiers, which Amazon
+    Python's default context would refuse certificates without key identifiers, which Amazon
     EKS issues.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

@@ -17,8 +17,6 @@ from tests.daemon.site import FILE, Site, only_web
 
 pytestmark = pytest.mark.slow
 
-pytest.importorskip("chaoslib", reason="Chaos Toolkit needs Python 3.12")
-
 PAGE = Path(__file__).parent.parent / "docs" / "try.md"
 SELDOM = FILE.replace("every: 1s", "every: 52w")
 

@@ -11,7 +11,7 @@ import sys
 import threading
 from contextlib import suppress
 from typing import NoReturn
-lazy import resource
+lazy import resource  # Windows lacks it
 
 MIB = 1024 * 1024
 SMALL_COMMAND_BYTES = 48 * MIB
@@ -23,7 +23,7 @@ _CHECK_CPU_SECONDS = 0.01
 _MARGIN_BYTES = 8 * MIB
 """More than Python code allocates between two checks."""
 _THREAD_STACK_BYTES = _MARGIN_BYTES // 2
-"""The kernel counts a whole stack as data. With 2 MiB, deeply nested JSON crashes Python 3.13."""
+"""The kernel counts a whole stack as data. The usual 8 MiB would use up the margin."""
 _NEXT_STEP = (
     "Ask about one namespace or workload, run the command on your own machine, or raise the"
     " chart's resources.limits.memory"
@@ -85,23 +85,17 @@ class MemoryShare:
             self.end() if issubclass(failure.exc_type, MemoryError) else report_error(failure)
         )
         threading.stack_size(_THREAD_STACK_BYTES)
-        self._check_before_each_thread()
+        sys.addaudithook(self._check_before_thread)
         self._check()
         signal.signal(signal.SIGPROF, self._check)
         signal.setitimer(signal.ITIMER_PROF, _CHECK_CPU_SECONDS, _CHECK_CPU_SECONDS)
         # An exiting Python removes its handlers, and the signal would then kill it.
         atexit.register(signal.setitimer, signal.ITIMER_PROF, 0)
 
-    def _check_before_each_thread(self) -> None:
-        """Many threads can start between two checks, and their unused stacks would add up."""
-        start = threading.Thread.start
-
-        def check_and_start(thread: threading.Thread) -> None:
+    def _check_before_thread(self, event: str, _: object) -> None:
+        """Check before a thread starts. The stacks of many could add up between two checks."""
+        if event == "_thread.start_joinable_thread":
             self._check()
-            start(thread)
-
-        # An audit hook won't do: Python 3.11 has no event for a new thread.
-        threading.Thread.start = check_and_start  # type: ignore[method-assign,assignment]
 
     def _check(self, *_: object) -> None:
         own = 1024 * _sum_fields("/proc/self/status", b"RssAnon:")

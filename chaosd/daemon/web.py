@@ -194,7 +194,7 @@ class _Connection(H11Protocol):
 
     @override
     def connection_lost(self, exc: Exception | None) -> None:
-        # On Python 3.11, `abort` raises if the transport was closed with data left to send.
+        # A pending timer would keep the closed connection and its buffers in memory.
         self._cancel_timers()
         super().connection_lost(exc)
 

@@ -12,7 +12,6 @@ from chaosd.helper.processes import Gone, Refused, list_pids
 
 type Address = IPv4Address | IPv6Address
 
-_CLONE_NEWNET = 0x40000000
 _PR_SET_NO_NEW_PRIVS = 38
 _CAPABILITY_VERSION_3 = 0x20080522
 _NET_ADMIN = 1 << 12
@@ -21,7 +20,7 @@ _MAX_OWN_PORTS = 1000
 
 
 def call_libc(function: str, *arguments: object) -> None:
-    """Call a function that returns 0 or sets errno. Python 3.11 has no os.setns. Raises OSError."""
+    """Call a function of the C library that returns 0 or sets errno. Raises OSError."""
     words = (ctypes.c_long(value) if isinstance(value, int) else value for value in arguments)
     if getattr(ctypes.CDLL(None, use_errno=True), function)(*words) != 0:
         number = ctypes.get_errno()
@@ -40,7 +39,7 @@ def enter_pod(proc: Path, container: str, address: Address) -> None:
         for process, owner in (("1", "the node"), ("self", "this helper")):
             if os.path.samestat(os.fstat(namespace.fileno()), (proc / process / "ns/net").stat()):
                 raise Refused(f"container {container} is on the network of {owner}")
-        call_libc("setns", namespace.fileno(), _CLONE_NEWNET)
+        os.setns(namespace, os.CLONE_NEWNET)
     _keep_only_net_admin()
     family = socket.AF_INET if address.version == 4 else socket.AF_INET6
     with socket.socket(family, socket.SOCK_DGRAM) as trial:

@@ -29,6 +29,7 @@ def _now() -> datetime:
 
 
 def _open_process(pid: int) -> int:
+    # A Python that was built for old kernels, such as conda-forge's, lacks the pidfd functions.
     if hasattr(os, "pidfd_open"):
         return os.pidfd_open(pid)
     return _system_call(_PIDFD_OPEN, pid, 0)

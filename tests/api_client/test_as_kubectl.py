@@ -360,8 +360,6 @@ def test_chaosd_connects_as_kubectl_does(
     case: Case, world: Any, kubectl: str, tmp_path: Path
 ) -> None:
     """The same server, user and headers, or no way for both."""
-    if "socks5:" in str(case.files):
-        pytest.importorskip("socks")
     names, recorders = world
     names = {**names, "HOME": str(tmp_path)}
 

@@ -14,7 +14,7 @@ SECRET = "s3cr3t-t0k3n"
 
 
 def test_a_certificate_without_key_identifiers_is_trusted(tmp_path: Path) -> None:
-    """Python 3.13 refuses it by default (VERIFY_X509_STRICT)."""
+    """Python refuses it by default (VERIFY_X509_STRICT)."""
     authority = Authority(tmp_path)
     with Stub(http(), tls=authority.issue("server")) as server:
         path = write_kubeconfig(tmp_path / "config", server.url, token=SECRET, ca=authority.ca)

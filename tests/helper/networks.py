@@ -11,7 +11,6 @@ from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-from chaosd.helper.network import call_libc
 from chaosd.helper.world import READY_PORT
 from tests.helper.machines import CONTAINER, rfc3339
 from tests.helper.real_processes import ROOT, SLEEP, Processes
@@ -40,11 +39,11 @@ def run(script: str) -> str:
 def inside(pid: int) -> Iterator[None]:
     """Sockets and processes that are made in this block are in the network of that process."""
     with Path("/proc/self/ns/net").open() as own, Path(f"/proc/{pid}/ns/net").open() as other:
-        call_libc("setns", other.fileno(), 0)
+        os.setns(other)
         try:
             yield
         finally:
-            call_libc("setns", own.fileno(), 0)
+            os.setns(own)
 
 
 def listen(port: int) -> socket.socket:

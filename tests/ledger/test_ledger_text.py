@@ -54,7 +54,7 @@ def test_lone_surrogates_do_not_stop_a_halt() -> None:
         "YAML": ("version: 1", "malformed"),
         "cut short": (encode(led())[:-1], "truncated"),
         "deep array": ("[" * 100_000, "Expected `object`"),
-        # From Python 3.14 on, only the size of the stack limits the depth.
+        # Only the size of the stack limits the depth.
         "deep version": ('{"version":' + "[" * 1_000_000, "nested too deeply"),
         "no sections": (
             "{}",

@@ -106,8 +106,8 @@ class Listening:
         self._servers.append(await asyncio.start_server(connected, sock=listening))
 
     async def _close(self) -> None:
-        # Accept no more, and close the servers last: of what one has accepted when it is closed
-        # Python 3.11 makes half a connection, which nobody can end.
+        # Accept no more, and close the servers last: asyncio can't finish, or end, a connection
+        # that a server has accepted just before it is closed.
         for server in self._servers:
             for listening in server.sockets:
                 self._loop.remove_reader(listening.fileno())
