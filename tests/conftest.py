@@ -10,6 +10,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings, strategies
 
 from tests.support.summary import Summary
+lazy from tests.real.control_plane import running_control_plane
 
 # A slow machine is no failure, and a run of CI can be repeated as it was.
 settings.register_profile(
@@ -65,7 +66,5 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 @pytest.fixture(scope="session")
 def control_plane() -> Iterator[Any]:
     """A :class:`tests.real.control_plane.ControlPlane` for all tests of this process."""
-    from tests.real.control_plane import running_control_plane  # noqa: PLC0415
-
     with running_control_plane() as plane:
         yield plane

@@ -16,7 +16,7 @@ from chaosd.cli.output import EXIT_FAILURE, UsageError, describe_error, note
 from chaosd.cli.session import Session
 from chaosd.restore.stored import UID
 from chaosd.victims.etcd.drill.result import CheckFailed, DrillResult, Outcome
-lazy from chaosd.restore import check, programs
+lazy from chaosd.restore import check, programs  # loads the libraries for compressed files
 
 _INTERRUPTED = 130
 _ASK_CLUSTER_SECONDS = 10.0
@@ -97,7 +97,6 @@ def check_backup(  # noqa: PLR0913, PLR0917 - the command's options
     It needs etcd and etcdutl, and changes nothing in any cluster. Exits 0 if the backup passes, and
     1 if it doesn't or can't be checked.
     """
-    # Only this command needs the libraries for compressed files.
     limit = parse_max_age(max_age)
     try:
         etcd = programs.find_programs([etcd_dir] if etcd_dir else [*map(Path, os.get_exec_path())])

@@ -6,7 +6,7 @@ from typer.core import TyperCommand, TyperGroup, TyperOption
 
 from chaosd.cli.habits import refuse_kubectl_options, retype
 from chaosd.cli.output import OtherCommandMeant, UsageError
-lazy from chaosd.cli.extra_arguments import describe_extra_arguments
+lazy from chaosd.cli.extra_arguments import describe_extra_arguments  # too slow for --help
 
 INSPECT = "Inspect"
 """The help panel of the commands that only read."""
@@ -23,7 +23,6 @@ class Command(TyperCommand):
         refuse_kubectl_options(ctx, args, only_reads=self.rich_help_panel == INSPECT)
         ctx.allow_extra_args = True
         if extra := super().parse_args(ctx, args):
-            # Too slow to import for --help.
             raise UsageError(describe_extra_arguments(ctx, extra))
         return []
 

@@ -12,7 +12,7 @@ from chaosd.cli.options import BareFile, Context, Kubeconfig, Namespace
 from chaosd.cli.output import UsageError
 from chaosd.cli.session import Session
 lazy from chaosd.cli.sandbox_run import run_sandbox
-lazy from chaosd.daemon.run import run_daemon, split_address
+lazy from chaosd.daemon.run import run_daemon, split_address  # loads the entire daemon
 
 Listen = Annotated[str, typer.Option(metavar="HOST:PORT", help="Serves metrics and health.")]
 PagePort = Annotated[
@@ -49,7 +49,6 @@ def run(
     if not is_in_pod():
         _ = session.configuration  # raises if it is invalid
     import_structlog_alone()
-    # Imported late, because it loads the entire daemon.
     try:
         split_address(listen)
     except ValueError as error:

@@ -23,7 +23,7 @@ from chaosd.cli.pod_memory import (
     read_spare_memory,
 )
 from chaosd.cli.version import print_version
-lazy from chaosd.cli.main import main as run_command
+lazy from chaosd.cli.main import main as run_command  # this takes the memory
 
 FINDING_COMMANDS = ("risks", "blockers")
 """These exit 1 when they find something, so any failure exits 2, as with grep and diff."""

@@ -1,6 +1,6 @@
 """``chaosd --version``. It needs only the standard library."""
 
-lazy from importlib.metadata import version
+lazy from importlib.metadata import version  # slow to import
 
 
 def print_version() -> None:

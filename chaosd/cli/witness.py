@@ -20,8 +20,8 @@ from chaosd.witness.store import Store, Unusable
 from chaosd.witness.tally import Options
 from chaosd.witness.timing import Timing
 from chaosd.witness.writes import RUNS
-lazy from chaosd.witness.postgresql import PostgreSQL
-lazy from chaosd.witness.redis import Redis, Server
+lazy from chaosd.witness.postgresql import PostgreSQL  # its driver is an extra
+lazy from chaosd.witness.redis import Redis, Server  # its driver is an extra
 
 _DRIVERS = ("asyncpg", "redis")
 _LISTEN = ":9090"

@@ -48,6 +48,8 @@ from chaosd.outputs.pages.story import Story
 from chaosd.outputs.status import current_status
 from chaosd.risks.scan import format_remedy
 from chaosd.text import as_sentence
+
+# Most daemons serve no page.
 lazy from chaosd.outputs.pages.page import configmap, html, status_text
 
 _VARY = {"Vary": "Accept"}
@@ -242,7 +244,6 @@ class Pages:
         code: int = 200,
         headers: Mapping[str, str] | None = None,
     ) -> Response:
-        # Imported late: Jinja takes memory, and most daemons never serve a page.
         configuration = self._context.loaded.configuration
         common = {
             "cluster": configuration.cluster if configuration else "",

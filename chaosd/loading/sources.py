@@ -15,6 +15,8 @@ from typing import NamedTuple
 
 from chaosd.config.model import Configuration
 from chaosd.loading.schema import Json, to_yaml_value
+
+# Importing pydantic-settings takes several times as long as loading a file.
 lazy from chaosd.loading.variables import VariableSource, apply_variables, read_variables
 
 PREFIX = "CHAOSD_"
@@ -51,7 +53,6 @@ def merge_sources(file_keys: Json, environ: Mapping[str, str]) -> Merged:
     overrides = select_overrides(environ)
     if not overrides:
         return Merged(_add_default_limits(file_keys), [])
-    # Importing pydantic-settings takes several times as long as loading a file.
     variables = read_variables(overrides, PREFIX)
     return Merged(_add_default_limits(apply_variables(file_keys, variables)), variables)
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-lazy import apprise
+lazy import apprise  # slow to import, and takes 50 MiB
 lazy from apprise.manager_plugins import NotificationManager
 
 from chaosd.cleartext import REFUSAL, is_private

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 from urllib.parse import urlsplit
 
-lazy from cryptography import x509
+lazy from cryptography import x509  # slow to import
 
 from chaosd.findings import Finding
 from chaosd.k8s.meta import Object

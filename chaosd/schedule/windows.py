@@ -15,7 +15,7 @@ from functools import lru_cache
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct
-lazy import holidays
+lazy import holidays  # slow to import, and few configurations need it
 lazy from holidays.registry import EntityLoader
 
 from chaosd.schedule.month import MonthDays
@@ -93,7 +93,6 @@ def holidays_in(country: str, subdivision: str | None, year: int) -> Mapping[dat
     keep. Those of any region would be 53 weekdays in the US. Raises ValueError as `check_holidays`.
     """
 
-    # Imported late: it costs more time than everything else here, and few configurations need it.
     def read(region: str | None) -> dict[date, str]:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore", DeprecationWarning)  # old names of regions still work

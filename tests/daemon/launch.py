@@ -12,6 +12,8 @@ from io import TextIOWrapper
 from multiprocessing.connection import Connection
 from typing import Protocol, TextIO
 
+lazy from chaosd.cli.main import main  # the fork has it already
+
 STACKS = signal.SIGUSR1
 """The signal at which a fork writes what its threads are doing."""
 _NOT_OURS = ("CHAOSD_", "KUBE", "POD_", "PYTEST")
@@ -112,8 +114,6 @@ in_a_pod = partial(Forked, KUBERNETES_SERVICE_HOST="127.0.0.1")
 
 def _become(arguments: Sequence[str], environ: dict[str, str], writer: Connection) -> None:
     """In the fork: be ``chaosd``."""
-    from chaosd.cli.main import main  # noqa: PLC0415 - it is there already, in the fork
-
     for number in (1, 2):
         os.dup2(writer.fileno(), number)
     writer.close()

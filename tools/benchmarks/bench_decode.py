@@ -5,6 +5,8 @@ import json
 from collections.abc import Iterator, Mapping
 from functools import partial
 
+lazy from kubernetes.client.api_client import ApiClient
+
 from chaosd.api_client.api import Api, Query
 from chaosd.api_client.clock import ServerClock
 from chaosd.api_client.cluster import ClusterClient
@@ -80,8 +82,6 @@ def read_pods(pages: list[bytes], *, metadata: bool = False) -> int:
 
 def official_models(pages: list[bytes]) -> int:
     """Decode all pods as the official client does when it is asked for its models."""
-    from kubernetes.client.api_client import ApiClient  # noqa: PLC0415 - only here
-
     client = ApiClient()
     lists = (
         client.deserialize(content.decode(), "V1PodList", "application/json") for content in pages

@@ -21,6 +21,7 @@ from typer.testing import CliRunner
 from tools.benchmarks.figures import Figure
 from tools.benchmarks.lab import Lab
 from tools.benchmarks.timing import HAS_PROC, memory_of
+lazy from chaosd.cli.main import app  # its import is part of the cost
 
 CPU = 10.0
 """Goal: seconds, with the start of the process."""
@@ -101,8 +102,6 @@ class CommandCost(TypedDict):
 
 def run_command(arguments: list[str]) -> CommandCost:
     """Run one command, and return what this process has used."""
-    from chaosd.cli.main import app  # noqa: PLC0415 - its import is part of the cost
-
     result = CliRunner().invoke(app, arguments)
     if result.exit_code > 1 or result.stdout == "":
         raise RuntimeError(f"chaosd {arguments[0]} failed: {result.output}")

@@ -7,6 +7,8 @@ import time
 from collections.abc import Callable
 from typing import Any, TypedDict
 
+lazy from kubernetes import client, config  # takes half a second
+
 from tools.benchmarks.timing import HAS_PROC, bytes_read_by, cpu_seconds, memory_of
 
 
@@ -23,24 +25,18 @@ class ListCost(TypedDict):
 
 def pods(kubeconfig: str, labels: str, pages: int | None) -> ListCost:
     """List pods of all namespaces with these labels, in pages of 500; only the first ``pages``."""
-    from kubernetes import client, config  # noqa: PLC0415 - half a second, where it is not needed
-
     api = client.CoreV1Api(config.new_client_from_config(kubeconfig))
     return _measure_list(api.list_pod_for_all_namespaces_with_http_info, labels, pages)
 
 
 def deployments(kubeconfig: str, labels: str, pages: int | None) -> ListCost:
     """The same with Deployments."""
-    from kubernetes import client, config  # noqa: PLC0415
-
     api = client.AppsV1Api(config.new_client_from_config(kubeconfig))
     return _measure_list(api.list_deployment_for_all_namespaces_with_http_info, labels, pages)
 
 
 def nodes(kubeconfig: str, labels: str, pages: int | None) -> ListCost:
     """The same with nodes."""
-    from kubernetes import client, config  # noqa: PLC0415
-
     api = client.CoreV1Api(config.new_client_from_config(kubeconfig))
     return _measure_list(api.list_node_with_http_info, labels, pages)
 

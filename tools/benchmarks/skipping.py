@@ -8,6 +8,7 @@ from importlib import import_module
 from pathlib import Path
 
 from chaosd.api_client.clock import ServerClock, boot_time
+lazy from chaosd.daemon.run import run_daemon
 
 
 class SkippingClock:
@@ -40,8 +41,6 @@ class SkippingClock:
 
 def _main() -> int:
     import_module("chaosd.cli.main")  # the real command has this in its memory, too
-    from chaosd.daemon.run import run_daemon  # noqa: PLC0415
-
     parser = argparse.ArgumentParser()
     for name in ("clock", "file", "--listen", "--page-port", "--kubeconfig", "--namespace"):
         parser.add_argument(name)

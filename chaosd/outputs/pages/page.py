@@ -7,21 +7,28 @@ from functools import cache
 from heapq import nsmallest
 from itertools import groupby
 from operator import attrgetter
-from pkgutil import resolve_name
 from typing import Any
 from zoneinfo import ZoneInfo
 
-lazy from jinja2 import Environment, PackageLoader, StrictUndefined
+lazy from jinja2 import Environment, PackageLoader, StrictUndefined  # takes memory
 
 from chaosd.duration import render
 from chaosd.reasons import Reason
 from chaosd.refusals import describe_counts, describe_refusal, find_step
 from chaosd.text import MAX_LINES, one_line, several, table_lines, wrap
+lazy from chaosd.evidence.fixes.patch_command import command_for_change, command_for_fix
+lazy from chaosd.evidence.fixes.weaknesses import name_problem
 lazy from chaosd.evidence.fleet.failure_kind_status import Column
 lazy from chaosd.evidence.fleet.judged_workload import Judgement
 lazy from chaosd.evidence.fleet.tally import Tally
+lazy from chaosd.evidence.wording.account import details_of
+lazy from chaosd.evidence.wording.history_text import describe_others
+lazy from chaosd.outputs.pages.banner import headline, tone
+lazy from chaosd.outputs.pages.next_kills import list_possible
+lazy from chaosd.outputs.pages.recent import describe_fixed
 lazy from chaosd.outputs.pages.template_bytecode import TemplateBytecode
 lazy from chaosd.outputs.status import Obstacle, Status
+lazy from chaosd.victims.kinds import kind_of
 
 _CAMEL_CASE_BOUNDARY = re.compile(r"(?<=[a-z0-9])(?=[A-Z])")
 _DAY = timedelta(days=1)
@@ -174,18 +181,17 @@ def tested_by(judgements: Sequence[Judgement], column: Column) -> list[tuple[Jud
     return sorted(tested, key=lambda row: not row[1].failed)
 
 
-def _imported_on_use(name: str) -> Callable[..., object]:
-    """Import a filter only when a template calls it, so that `risks --file` starts sooner."""
+def _on_use(get_filter: Callable[[], Callable[..., object]]) -> Callable[..., object]:
+    """Wrap a lazily imported filter, so that it is loaded only when a template calls it."""
 
     def apply(*arguments: object) -> object:
-        return resolve_name(name)(*arguments)
+        return get_filter()(*arguments)
 
     return apply
 
 
 @cache
 def _environment(*, for_browsers: bool) -> Environment:
-    # Imported late to save memory in a daemon whose page is never opened.
     text_options = {"finalize": _sanitize, "bytecode_cache": TemplateBytecode()}
     options: dict[str, Any] = {} if for_browsers else text_options
     environment = Environment(
@@ -198,21 +204,19 @@ def _environment(*, for_browsers: bool) -> Environment:
     )
     environment.filters |= {
         "away": away,
-        "change_command": _imported_on_use(
-            "chaosd.evidence.fixes.patch_command:command_for_change"
-        ),
+        "change_command": _on_use(lambda: command_for_change),
         "clock": clock,
         "counts": describe_counts,
-        "details": _imported_on_use("chaosd.evidence.wording.account:details_of"),
+        "details": _on_use(lambda: details_of),
         "few": few,
-        "fixed": _imported_on_use("chaosd.outputs.pages.recent:describe_fixed"),
+        "fixed": _on_use(lambda: describe_fixed),
         "heading_and_detail": heading_and_detail,
-        "headline": _imported_on_use("chaosd.outputs.pages.banner:headline"),
-        "kind_of": _imported_on_use("chaosd.victims.kinds:kind_of"),
-        "others": _imported_on_use("chaosd.evidence.wording.history_text:describe_others"),
-        "patch_command": _imported_on_use("chaosd.evidence.fixes.patch_command:command_for_fix"),
-        "possible_kills": _imported_on_use("chaosd.outputs.pages.next_kills:list_possible"),
-        "problem": _imported_on_use("chaosd.evidence.fixes.weaknesses:name_problem"),
+        "headline": _on_use(lambda: headline),
+        "kind_of": _on_use(lambda: kind_of),
+        "others": _on_use(lambda: describe_others),
+        "patch_command": _on_use(lambda: command_for_fix),
+        "possible_kills": _on_use(lambda: list_possible),
+        "problem": _on_use(lambda: name_problem),
         "refusal": describe_refusal,
         "seconds": seconds,
         "several": several,
@@ -220,7 +224,7 @@ def _environment(*, for_browsers: bool) -> Environment:
         "stamp": stamp,
         "step": find_step,
         "tested_by": tested_by,
-        "tone": _imported_on_use("chaosd.outputs.pages.banner:tone"),
+        "tone": _on_use(lambda: tone),
         "words": words,
         "worst": worst,
     }

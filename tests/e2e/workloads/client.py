@@ -32,7 +32,7 @@ def get(address, port=80):
 
 
 def call(address, port):
-    import grpc  # noqa: PLC0415 - slow, and most clients don't need it
+    import grpc  # noqa: PLC0415 - slow, and Debian's Python has no lazy imports
 
     options = [("grpc.use_local_subchannel_pool", 1)]
     with grpc.insecure_channel(f"ipv4:{address}:{port}", options) as to:

@@ -4,14 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from chaosd.outputs.pages.page import (
-    away,
-    clock,
-    heading_and_detail,
-    seconds,
-    text_environment,
-    words,
-)
+from chaosd.outputs.pages.page import away, clock, heading_and_detail, seconds, words
 from chaosd.outputs.status import Obstacle, WhyNot
 from chaosd.reasons import Code, Reason
 from chaosd.text import several
@@ -95,12 +88,3 @@ def test_plurals() -> None:
     assert several(1, "kill") == "1 kill"
     assert several(1200, "policy", "policies") == "1,200 policies"
     assert words("notRecovered") == "not recovered"
-
-
-def test_each_filter_that_is_imported_by_name_exists():
-    filters = text_environment().filters.values()
-    lazy = [apply for apply in filters if apply.__qualname__.startswith("_imported_on_use.")]
-    assert lazy
-    for apply in lazy:
-        with pytest.raises(TypeError, match="required positional argument"):
-            apply()

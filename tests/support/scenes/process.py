@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.daemon.wiring import ExternalClients
@@ -20,9 +20,7 @@ from tests.support.etcd import FakeEtcd
 from tests.support.inprocess import InProcessTransport
 from tests.support.tape import Tape
 from tests.support.witnesses import SimulatedNetwork
-
-if TYPE_CHECKING:
-    from tests.support.scenes.scene import Scene
+lazy from tests.support.scenes.scene import Scene
 
 _DOZE_SECONDS = {"lead": 9, "plan": 9, "observe": 300, "reload": 300}
 """Just often enough to keep the Lease, and to plan each slot before its time."""

@@ -8,6 +8,7 @@ import boto3
 import botocore.loaders
 import botocore.session
 import pytest
+lazy from moto.server import ThreadedMotoServer  # it would slow each collection
 
 from chaosd.calls import Answered, NotFound, NotSent, ServerFault, Unanswered
 from chaosd.ledger.ledger import Step, StepAction, StepState, Victim
@@ -33,8 +34,6 @@ def session(**options: Any) -> Callable[[], Any]:
 
 @pytest.fixture(scope="module")
 def moto() -> Iterator[str]:
-    from moto.server import ThreadedMotoServer  # noqa: PLC0415 - it would slow each collection
-
     server = ThreadedMotoServer(ip_address="127.0.0.1", port=0, verbose=False)
     server.start()
     host, port = server.get_host_and_port()
