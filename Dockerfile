@@ -18,7 +18,7 @@ COPY chaosd ./chaosd
 COPY docs ./docs
 RUN python -m pip wheel --no-index --no-deps --no-build-isolation --wheel-dir /wheels . \
  && python -m pip --python /opt/chaosd/bin/python install --no-index --no-deps /wheels/*.whl \
- && /opt/chaosd/bin/python -I -m chaosd.outputs.pages.template_bytecode
+ && /opt/chaosd/bin/python -I -m chaosd.outputs.pages.precompile
 
 FROM ${BASE}
 LABEL org.opencontainers.image.title="chaosd" \

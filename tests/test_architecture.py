@@ -10,10 +10,12 @@ import sys
 import tomllib
 from collections.abc import Iterator
 from functools import cache
+from graphlib import TopologicalSorter
 from importlib.metadata import packages_distributions
 from pathlib import Path
 from typing import Any
 
+import grimp
 import pytest
 from packaging.requirements import Requirement
 
@@ -278,6 +280,13 @@ def test_nothing_below_the_daemon_starts_a_thread_or_sleeps() -> None:
         )
     ]
     assert violations == []
+
+
+def test_no_modules_import_each_other_in_a_circle() -> None:
+    """A lazy import counts too: it hides a circle, and doesn't end it."""
+    graph = grimp.build_graph("chaosd", cache_dir=None)
+    imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
+    TopologicalSorter(imports).prepare()  # raises CycleError, which names the modules
 
 
 def test_every_folder_of_tests_is_a_package() -> None:

@@ -8,12 +8,12 @@ import typer
 
 from chaosd.calls import CallFailed, SignInFailed
 from chaosd.cli.commands import COMMANDS, LazyCommands, outline_commands
+from chaosd.cli.failure_code import choose_failure_code
 from chaosd.cli.habits import respell
 from chaosd.cli.help import INSPECT, Group
 from chaosd.cli.interpreter import tune_interpreter
 from chaosd.cli.manual import find_manual
 from chaosd.cli.output import (
-    EXIT_FAILURE,
     EXIT_USAGE,
     Failed,
     InvalidConfigError,
@@ -22,7 +22,6 @@ from chaosd.cli.output import (
     print_error,
     print_problems,
 )
-from chaosd.cli.start import FINDING_COMMANDS
 from chaosd.cli.version import print_version
 
 INTERRUPTED = 130
@@ -48,8 +47,8 @@ class Commands(Group):
                 describe_error(error, read_only=ctx.invoked_subcommand in _READ_ONLY_COMMANDS)
             )
             is_typo = isinstance(error, SignInFailed) and error.named
-            is_usage_error = is_typo or ctx.invoked_subcommand in FINDING_COMMANDS
-            raise typer.Exit(EXIT_USAGE if is_usage_error else EXIT_FAILURE) from None
+            code = EXIT_USAGE if is_typo else choose_failure_code(ctx.invoked_subcommand)
+            raise typer.Exit(code) from None
         except KeyboardInterrupt:
             raise typer.Exit(INTERRUPTED) from None
 

@@ -14,6 +14,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 
+from chaosd.cli.failure_code import choose_failure_code
 from chaosd.cli.pod_memory import (
     CGROUP,
     MIB,
@@ -25,8 +26,6 @@ from chaosd.cli.pod_memory import (
 from chaosd.cli.version import print_version
 lazy from chaosd.cli.main import main as run_command  # this takes the memory
 
-FINDING_COMMANDS = ("risks", "blockers")
-"""These exit 1 when they find something, so any failure exits 2, as with grep and diff."""
 _DAEMON_BYTES = 160 * MIB
 """The daemon's peak in the largest cluster of docs/performance.md."""
 _MIN_SHARE_BYTES = 2 * SMALL_COMMAND_BYTES
@@ -167,13 +166,9 @@ def share_pod(
     os.nice(_NICENESS)
     if not limit:
         return None
-    share = MemoryShare(choose_share(limit), limit, _choose_failure_code(command), cgroup)
+    share = MemoryShare(choose_share(limit), limit, choose_failure_code(command), cgroup)
     share.enforce()
     return share
-
-
-def _choose_failure_code(command: str | None) -> int:
-    return 2 if command in FINDING_COMMANDS else 1
 
 
 def main(cgroup: str = CGROUP, prefix: str = _PREFIX) -> None:
@@ -189,7 +184,7 @@ def main(cgroup: str = CGROUP, prefix: str = _PREFIX) -> None:
         raise SystemExit(130) from None
     except SystemExit as refusal:
         print(refusal, file=sys.stderr)
-        raise SystemExit(_choose_failure_code(command)) from None
+        raise SystemExit(choose_failure_code(command)) from None
     if sys.argv[1:] == ["--version"]:
         return print_version()
     try:
@@ -201,4 +196,4 @@ def main(cgroup: str = CGROUP, prefix: str = _PREFIX) -> None:
     if share:
         share.end()
     print(_OUT_OF_MEMORY, file=sys.stderr)
-    raise SystemExit(_choose_failure_code(command))
+    raise SystemExit(choose_failure_code(command))

@@ -13,6 +13,7 @@ from msgspec import Meta, Struct, field
 from msgspec.structs import replace
 
 from chaosd.config.model import Action, TargetKind
+from chaosd.history.kill_fields import KillFields
 from chaosd.history.kinds import TAINT, kind_of_failure, shortfall_of
 from chaosd.history.old_records import upgrade_kill, with_upgraded_shown
 from chaosd.history.old_records.sizes import bounded
@@ -21,19 +22,8 @@ from chaosd.history.times import Times
 from chaosd.k8s.data import keeps_data
 from chaosd.k8s.meta import WorkloadKey, is_workload_key
 from chaosd.ledger.failure_kind import FailureKind
-from chaosd.ledger.ledger import (
-    UNKNOWN,
-    EtcdCost,
-    Intent,
-    Result,
-    Revision,
-    Step,
-    StepAction,
-    StepState,
-    Verdict,
-)
-from chaosd.ledger.node_pods import Fate, NodePods
-from chaosd.ledger.shown import Shown
+from chaosd.ledger.ledger import Intent, Result, Step, StepAction, StepState, Verdict
+from chaosd.ledger.node_pods import Fate
 from chaosd.ledger.so_far import shown_so_far
 
 VERSION = 1
@@ -53,55 +43,8 @@ _Time = Annotated[datetime, Meta(tz=True)]
 _TOUCHED = (StepState.KILLED, StepState.DONE)
 
 
-class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
+class Kill(KillFields, frozen=True):
     """The record of one action that touched something."""
-
-    id: str
-    at: _Time
-    policy: str
-    action: Action
-    """What was really done: the name of its :attr:`kind` of failure."""
-    workload: str
-    victim: str
-    ended: _Time | None = None
-    """When nothing was left to wait for; None while it is in progress."""
-    verdict: str = ""
-    seconds: int | None = None
-    """How long the workload took to recover, if it did."""
-    why: str = ""
-    """Explains any verdict other than recovered, and names the probes that failed."""
-    unclear: bool = False
-    """Whether it is unknown if chaosd caused it."""
-    others: dict[str, tuple[str, ...]] = field(default_factory=dict)
-    """The pods that were lost besides the victim, by workload."""
-    shown: Shown = Shown()
-    """What the kill showed about ``workload``, as in the ledger."""
-    revision: Revision = UNKNOWN
-    """The revision of ``workload``."""
-    planned: Action | None = None
-    """For a node, what the policy intended."""
-    shortfall: str = ""
-    """For a node, a freeze or several pods, what was left undone and why."""
-    maybe: dict[str, tuple[str, ...]] = field(default_factory=dict)
-    """Like ``others``, for steps with an unknown outcome. Has the node if it may have gone down."""
-    times: Times | None = None
-    """None if none were stored, or its ConfigMap had no room for them."""
-    etcd: dict[str, EtcdCost] = field(default_factory=dict)
-    """What it cost each etcd cluster that was measured."""
-    failed_probes: tuple[str, ...] = ()
-    """The names of the probes that failed because of it."""
-    url: str | None = None
-    """The address of its page. Only answers have it: it is never stored."""
-    with_data: tuple[str, ...] = ()
-    """The workloads that were seen to keep data. Their kind counts too: read :meth:`keeps_data`."""
-    ended_by_probe: str | None = None
-    """The name of the probe that ended a freeze or a cut early."""
-    has_found_no_node: bool = False
-    """Whether the scheduler had found no node for the new pod by the deadline."""
-    outages: dict[str, int] = field(default_factory=dict)
-    """The healthy workloads that lost all their pods with a node, with the number of those."""
-    node_pods: NodePods | None = None
-    """What became of a node's pods. None for other victims, or if that is unknown."""
 
     @property
     def kind(self) -> FailureKind:
@@ -138,11 +81,6 @@ class Kill(Struct, frozen=True, rename="camel", omit_defaults=True):
     def dependency(self) -> str | None:
         """What its victim was cut off from; None for other actions."""
         return self.shown.cut.dependency if self.shown.cut else None
-
-    @property
-    def left(self) -> dict[str, tuple[str, ...]]:
-        """The pods that left its node without chaosd's eviction, by workload."""
-        return self.node_pods.left if self.node_pods else {}
 
     @property
     def is_node_gone(self) -> bool:

@@ -19,7 +19,7 @@ from chaosd.outputs.logs.log import configure
 from chaosd.outputs.logs.reporter import Reporter
 from chaosd.outputs.metrics.metrics import Metrics
 from chaosd.outputs.pages.page import text_environment
-from chaosd.outputs.pages.template_bytecode import compile_templates
+from chaosd.outputs.pages.precompile import compile_templates
 from chaosd.sandbox.server import AcceleratedClock
 from tools.benchmarks import children
 from tools.benchmarks.figures import Figure

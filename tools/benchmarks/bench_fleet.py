@@ -12,7 +12,7 @@ from tempfile import TemporaryDirectory
 
 from chaosd.evidence.fleet.judgement import Evidence
 from chaosd.outputs.pages.page import text_environment
-from chaosd.outputs.pages.template_bytecode import compile_templates
+from chaosd.outputs.pages.precompile import compile_templates
 from chaosd.sandbox.server import SandboxServer
 from tests.support.scenes.cluster_side import NAMESPACE
 from tools.benchmarks import children

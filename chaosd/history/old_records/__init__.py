@@ -14,6 +14,7 @@ Every text in this package is what a release has stored: don't reword it.
 
 from msgspec.structs import replace
 
+from chaosd.history.kill_fields import KillFields
 from chaosd.history.old_records import (
     callers,
     fixes,
@@ -27,7 +28,6 @@ from chaosd.history.old_records import (
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.so_far import shown_so_far
-lazy from chaosd.history.records import Kill
 
 # Each upgrade returns the same object if that needs nothing.
 _OF_KILL = (
@@ -49,14 +49,14 @@ _OF_SHOWN = (
 )
 
 
-def upgrade_kill(kill: Kill) -> Kill:
+def upgrade_kill[K: KillFields](kill: K) -> K:
     """Upgrade a record of the history."""
     for upgrade in _OF_KILL:
         kill = upgrade(kill)
     return with_upgraded_shown(kill)
 
 
-def with_upgraded_shown(kill: Kill) -> Kill:
+def with_upgraded_shown[K: KillFields](kill: K) -> K:
     """Upgrade only a record's measurements: all that one just made from an intent needs."""
     shown = traffic.with_real_errors(upgrade_shown(kill.shown), kill.workload)
     return kill if shown is kill.shown else replace(kill, shown=shown)

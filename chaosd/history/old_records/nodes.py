@@ -3,15 +3,15 @@
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
+from chaosd.history.kill_fields import KillFields
 from chaosd.history.kinds import TAINT
 from chaosd.k8s.meta import NODE
-lazy from chaosd.history.records import Kill
 
 _MACHINE_ACTIONS = (Action.REBOOT, Action.TERMINATE)
 _NODE_ACTIONS = (Action.DRAIN, *_MACHINE_ACTIONS)
 
 
-def with_missing_drain(kill: Kill) -> Kill:
+def with_missing_drain[K: KillFields](kill: K) -> K:
     """Mark a machine that went down without a drain: no taint was removed, and no pod evicted."""
     if kill.action not in _MACHINE_ACTIONS or kill.shown.without_drain or kill.times is None:
         return kill
@@ -21,7 +21,7 @@ def with_missing_drain(kill: Kill) -> Kill:
     return replace(kill, shown=replace(kill.shown, without_drain=True))
 
 
-def with_true_action(kill: Kill) -> Kill:
+def with_true_action[K: KillFields](kill: K) -> K:
     """Correct the action of a node kill that an earlier release stored.
 
     Releases that wrote no ``planned`` recorded the policy's action, whether or not it was carried

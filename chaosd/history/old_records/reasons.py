@@ -4,9 +4,9 @@ import re
 
 from msgspec.structs import replace
 
+from chaosd.history.kill_fields import KillFields
 from chaosd.ledger.ledger import CAUSE_UNKNOWN, Verdict
 from chaosd.ledger.shown import CheckCause, ServiceCheck, Shown
-lazy from chaosd.history.records import Kill
 
 _OLD_RECOVERY_TEXT = re.compile(
     r"^(?:(\d+) of \1 (?:pods|nodes of the pool) Ready(?: for \d+ s)?|node \S+ is Ready)"
@@ -17,14 +17,14 @@ _OLD_PROBE_TEXT = re.compile(r"(?:^|; )probe (\S+) failed: ")
 _OLD_BLAME = "callers failed, but the policy"
 
 
-def with_true_cause(kill: Kill) -> Kill:
+def with_true_cause[K: KillFields](kill: K) -> K:
     """Correct the cause of a kill, which an earlier release overwrote on recovery."""
     if not kill.why or kill.verdict != Verdict.NOT_RECOVERED:
         return kill
     return replace(kill, why=_OLD_RECOVERY_TEXT.sub(CAUSE_UNKNOWN, kill.why))
 
 
-def with_failed_probes(kill: Kill) -> Kill:
+def with_failed_probes[K: KillFields](kill: K) -> K:
     """An earlier release named the probes that failed only in ``why``.
 
     Only a recovery's has nothing else: the others quote messages that a tenant can write.

@@ -4,15 +4,15 @@ from functools import lru_cache
 
 from msgspec.structs import replace
 
+from chaosd.history.kill_fields import KillFields
 from chaosd.k8s.meta import is_workload_key
 from chaosd.ledger.bounds import MAX_TEXT_BYTES, bound_node_pods, bound_pods, bound_shown
-lazy from chaosd.history.records import Kill
 
 # The same workloads come up in record after record.
 _is_workload_key = lru_cache(maxsize=1024)(is_workload_key)
 
 
-def bounded(kill: Kill, line: str) -> Kill:
+def bounded[K: KillFields](kill: K, line: str) -> K:
     """Bound the record that was read from ``line``. Few need it, and it is slow."""
     bystanders = kill.shown.bystanders
     hurt = [hurt.workload for hurt in bystanders.hurt] if bystanders else ()

@@ -1,7 +1,7 @@
 """Bytecode for the text templates, which would otherwise be compiled by every command.
 
-``python -m chaosd.outputs.pages.template_bytecode`` writes it, as the image's build does. Nothing
-else writes it. A template is compiled as usual if its bytecode is missing or out of date.
+Only ``precompile`` writes it. A template is compiled as usual if its bytecode is missing or out of
+date.
 """
 
 from pathlib import Path
@@ -39,21 +39,3 @@ class TemplateBytecode(FileSystemBytecodeCache):
         """Store a compiled template, if that was asked for."""
         if self._writable:
             super().dump_bytecode(bucket)
-
-
-def compile_templates(environment: jinja2.Environment, folder: Path = FOLDER) -> None:
-    """Write the bytecode of all text templates. Raises OSError."""
-    folder.mkdir(exist_ok=True)
-    writer = environment.overlay(
-        bytecode_cache=TemplateBytecode(folder, writable=True), cache_size=0
-    )
-    for name in writer.list_templates(extensions=["txt"]):
-        writer.get_template(name)
-    for file in folder.glob("*.jinja"):
-        file.chmod(0o644)  # Jinja lets only the owner read it, and chaosd doesn't run as root
-
-
-if __name__ == "__main__":
-    from chaosd.outputs.pages.page import text_environment
-
-    compile_templates(text_environment())

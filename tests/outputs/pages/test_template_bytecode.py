@@ -4,7 +4,8 @@ from pathlib import Path
 
 from jinja2 import DictLoader, Environment
 
-from chaosd.outputs.pages.template_bytecode import TemplateBytecode, compile_templates
+from chaosd.outputs.pages.precompile import compile_templates
+from chaosd.outputs.pages.template_bytecode import TemplateBytecode
 
 
 def make_environment(folder: Path, source: str, **options: bool) -> Environment:

@@ -23,7 +23,7 @@ _CHAOSD = "from chaosd.cli.start import main; main()"
 _COMPILE = """
 import compileall, chaosd
 from chaosd.outputs.pages.page import text_environment
-from chaosd.outputs.pages.template_bytecode import compile_templates
+from chaosd.outputs.pages.precompile import compile_templates
 compileall.compile_dir(chaosd.__path__[0], quiet=2)
 compile_templates(text_environment())
 """
