@@ -9,11 +9,13 @@ import gzip
 import hashlib
 import lzma
 import os
+import re
 import stat
 import struct
 import zipfile
 import zlib
 from collections.abc import Iterator
+from compression import zstd
 from contextlib import ExitStack, contextmanager, suppress
 from fnmatch import fnmatchcase
 from io import BufferedIOBase
@@ -34,6 +36,8 @@ _PAGE_HEADER_BYTES = 16
 _MAGIC = struct.pack("<I", 0xED0CDAED)
 _META = struct.Struct("<8xI28xQQQ")  # page size, pages, transaction, checksum
 _TAR_MAGIC = slice(257, 262)
+_ZSTD_MAGIC = re.compile(rb"\x28\xb5\x2f\xfd|[\x50-\x5f]\x2a\x4d\x18")
+"""A frame, or a skippable frame, with which pzstd begins (RFC 8878, section 3.1)."""
 
 
 def find_newest(path: Path, pattern: str) -> Path:
@@ -61,7 +65,7 @@ def _list_backups(folder: Path, pattern: str) -> Iterator[tuple[float, Path]]:
 
 
 def read_unpacked(path: Path) -> Iterator[bytes]:
-    """The file's content in pieces, without gzip, bzip2, xz or zip. Raises CheckFailed."""
+    """The file's content in pieces, without gzip, bzip2, xz, zstd or zip. Raises CheckFailed."""
     with _reading(path), ExitStack() as stack:
         if not stat.S_ISREG(path.stat().st_mode):
             raise CheckFailed(Outcome.UNREADABLE, f"{path} is not a regular file.")
@@ -100,7 +104,7 @@ def _read_pieces(file: IO[bytes], stack: ExitStack) -> Iterator[bytes]:
             yield piece
     except EOFError:
         raise CheckFailed(Outcome.TRUNCATED, "The compressed file ends too early.") from None
-    except zlib.error, lzma.LZMAError, zipfile.BadZipFile:
+    except zlib.error, lzma.LZMAError, zstd.ZstdError, zipfile.BadZipFile:
         raise damaged from None
     except OSError as error:
         if error.errno is None:  # from gzip or bz2, which may quote the data
@@ -119,8 +123,12 @@ def _open_unpacked(file: IO[bytes], stack: ExitStack) -> IO[bytes] | BufferedIOB
         return stack.enter_context(lzma.LZMAFile(file))
     if start.startswith(b"PK\x03\x04"):
         return _open_zip_member(file, stack)
-    if start.startswith((b"\x28\xb5\x2f\xfd", b"\x04\x22\x4d\x18")):
-        detail = "It is compressed with zstd or lz4. chaosd unpacks only gzip, bzip2, xz and zip."
+    if _ZSTD_MAGIC.match(start):
+        # With the default limit, a good file of `zstd --long=31` would seem damaged.
+        window = zstd.DecompressionParameter.window_log_max
+        return stack.enter_context(zstd.ZstdFile(file, options={window: window.bounds()[1]}))
+    if start.startswith(b"\x04\x22\x4d\x18"):
+        detail = "It is compressed with lz4. chaosd unpacks only gzip, bzip2, xz, zstd and zip."
         raise CheckFailed(Outcome.UNREADABLE, detail)
     return file
 

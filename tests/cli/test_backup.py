@@ -3,15 +3,19 @@
 Shell scripts stand in for etcd here. tests/real/test_restore_drill.py has the real one.
 """
 
+import bz2
 import errno
 import gzip
 import io
+import lzma
 import os
 import re
 import signal
 import sys
 import tarfile
 import zipfile
+from compression import zstd
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -21,7 +25,9 @@ from msgspec.structs import replace
 
 from chaosd.restore.check import Request, judge_contents
 from chaosd.restore.contents import Contents
+from chaosd.restore.file import read_unpacked
 from chaosd.restore.stored import read_renew_time, read_uid
+from chaosd.victims.etcd.drill.result import CheckFailed
 from tests.cli.backups import DATABASE, SECRET, SNAPSHOT, UID, Desk
 from tests.cli.support import in_a_process
 from tests.support.tables import named_rows
@@ -111,9 +117,9 @@ def test_the_newest_finished_backup_counts_even_if_it_is_empty(desk: Desk) -> No
     assert desk.fail("--pattern=*.gz")["outcome"] == "noBackup"
 
 
-def zipped(*names: str) -> bytes:
+def zipped(*names: str, method: int = zipfile.ZIP_STORED) -> bytes:
     file = io.BytesIO()
-    with zipfile.ZipFile(file, "w") as archive:
+    with zipfile.ZipFile(file, "w", method) as archive:
         for name in names:
             archive.writestr(name, SNAPSHOT)
     return file.getvalue()
@@ -128,7 +134,9 @@ FILES = {
     "zip, cut": (zipped("a")[:-100], "truncated"),
     "zip, damaged": (zipped("a").replace(b"password", b"PASSWORD"), "corrupted"),
     "zip of two": (zipped("a", "b"), "unreadable"),
-    "zstd": (b"\x28\xb5\x2f\xfd" + SNAPSHOT, "unreadable"),
+    "zstd, cut": (zstd.compress(SNAPSHOT)[:-20], "truncated"),
+    "zstd, damaged": (b"\x28\xb5\x2f\xfd" + SNAPSHOT, "corrupted"),
+    "lz4": (b"\x04\x22\x4d\x18" + SNAPSHOT, "unreadable"),
     "tar": (gzip.compress(tarfile.TarInfo("etcd.db").tobuf() + SNAPSHOT), "unreadable"),
     "an error page": (f"<Error>{SECRET}</Error>".encode(), "notASnapshot"),
 }
@@ -140,6 +148,42 @@ def test_a_file_that_is_no_snapshot_runs_no_program(desk: Desk, name: str) -> No
     desk.save("etcd.db", data)
     assert desk.fail()["outcome"] == outcome
     assert list(desk.programs.glob("*.pid")) == []
+
+
+def zstd_with_long_window() -> bytes:
+    compressor = zstd.ZstdCompressor(options={zstd.CompressionParameter.window_log: 28})
+    return compressor.compress(SNAPSHOT) + compressor.flush()
+
+
+PACKED = {
+    "gzip": gzip.compress(SNAPSHOT),
+    "bzip2": bz2.compress(SNAPSHOT),
+    "xz": lzma.compress(SNAPSHOT),
+    "zstd": zstd.compress(SNAPSHOT),
+    "zstd --long": zstd_with_long_window(),
+    "pzstd": b"\x50\x2a\x4d\x18\x04\0\0\0size" + zstd.compress(SNAPSHOT),
+    "zip with deflate": zipped("a", method=zipfile.ZIP_DEFLATED),
+    "zip with bzip2": zipped("a", method=zipfile.ZIP_BZIP2),
+    "zip with lzma": zipped("a", method=zipfile.ZIP_LZMA),
+    "zip with zstd": zipped("a", method=zipfile.ZIP_ZSTANDARD),
+}
+
+
+@pytest.mark.parametrize("name", PACKED)
+def test_a_compressed_snapshot_reaches_etcd(desk: Desk, name: str) -> None:
+    desk.save("etcd.db", PACKED[name])
+    assert desk.fail()["outcome"] == "startFailed"
+
+
+@pytest.mark.parametrize("name", PACKED)
+def test_no_damaged_byte_gives_a_traceback(tmp_path: Path, name: str) -> None:
+    file = tmp_path / "etcd.db"
+    for position in range(len(PACKED[name])):
+        data = bytearray(PACKED[name])
+        data[position] ^= 0xFF
+        file.write_bytes(data)
+        with suppress(CheckFailed):
+            list(read_unpacked(file))
 
 
 def test_a_pipe_is_not_waited_for(desk: Desk) -> None:
