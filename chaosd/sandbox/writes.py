@@ -7,7 +7,9 @@ read. The tests in tests/contract check the rest against a real API server.
 from datetime import datetime, timedelta
 from typing import Annotated, Any
 
+import jsonpatch
 import msgspec
+from jsonpointer import JsonPointerException
 
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.meta import Object, without_null
@@ -236,13 +238,13 @@ def apply_patch(kind: str, target: Json, changes: Any) -> Json:
         return _merge(target, changes, strategic=kind == STRATEGIC_PATCH)
     if kind != JSON_PATCH or not isinstance(changes, list):
         raise bad_request("a patch is a JSON object, or a list of operations")
-    document: Json = thaw(target)
-    for operation in changes:
-        try:
-            _operate(document, operation["op"], operation["path"], operation.get("value"))
-        except (KeyError, IndexError, ValueError, TypeError) as error:
-            message = "the server rejected our request due to an error in our request"
-            raise ApiError(422, "Invalid", message) from error
+    message = "the server rejected our request due to an error in our request"
+    try:
+        document = jsonpatch.apply_patch(thaw(target), changes, in_place=True)
+    except (jsonpatch.JsonPatchException, JsonPointerException) as error:
+        raise ApiError(422, "Invalid", message) from error
+    if not isinstance(document, dict):
+        raise ApiError(422, "Invalid", message)
     return document
 
 
@@ -275,25 +277,6 @@ def _merge_lists(merge_key: str, target: list[Json], changes: list[Json]) -> lis
         else:
             merged[item[merge_key]] = _merge(merged.get(item[merge_key]), item, strategic=True)
     return list(merged.values())
-
-
-def _operate(document: Json, op: str, path: str, value: Any) -> None:
-    """`add`, `replace` or `remove` a field or an item, in place (RFC 6902)."""
-    if op not in ("add", "replace", "remove"):
-        raise ValueError(f"the sandbox has no operation {op!r}")
-    *parents, last = [part.replace("~1", "/").replace("~0", "~") for part in path.split("/")[1:]]
-    parent: Any = document
-    for part in parents:
-        parent = parent[int(part) if isinstance(parent, list) else part]
-    key: Any = last
-    if isinstance(parent, list):
-        key = len(parent) if last == "-" else int(last)
-    if op != "add":
-        del parent[key]  # it must be there
-    if op != "remove" and isinstance(parent, list):
-        parent.insert(key, value)
-    elif op != "remove":
-        parent[key] = value
 
 
 class Preconditions(msgspec.Struct, frozen=True, rename="camel"):

@@ -238,7 +238,7 @@ def _apply_patch(resources: list[_Resource], patch: Patch, folder: Path) -> list
             if not resource.value or not _is_target(resource, patch.target, change):
                 continue
             if isinstance(change, list):
-                apply_operations(resource.value, change)
+                resource.value = apply_operations(resource.value, change)
                 resource.names.append(_name_of(resource.value))
             else:
                 resource.value = _merge_into(resource.value, change)

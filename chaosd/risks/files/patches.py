@@ -1,7 +1,11 @@
 """The two kinds of patches that kustomize applies, for the fields that the rules read."""
 
+import re
 from copy import deepcopy
 from typing import Any
+
+lazy from jsonpatch import JsonPatchException, apply_patch
+lazy from jsonpointer import JsonPointer, JsonPointerException
 
 _MERGE_KEYS = {
     **dict.fromkeys(("containers", "initContainers", "env", "volumes", "webhooks"), ("name",)),
@@ -45,31 +49,34 @@ def _merge_list(items: list[Any], patches: list[Any], keys: tuple[str, ...]) -> 
     return [item for item in (*patched, *unpatched.values()) if item is not None]
 
 
-def apply_operations(value: dict[str, Any], operations: list[Any]) -> None:
-    """Apply a JSON patch (RFC 6902) in place.
+def apply_operations(value: dict[str, Any], operations: list[Any]) -> dict[str, Any]:
+    """Apply a JSON patch (RFC 6902) as kustomize does. Changes ``value``, and returns the result.
 
     Raises ValueError, LookupError, TypeError or AttributeError if it doesn't fit the value.
     """
-    for operation in operations:
-        parent, key = _resolve(value, operation["path"])
-        match operation["op"]:
-            case "add" if isinstance(parent, list):
-                parent.insert(key, deepcopy(operation["value"]))
-            case "add" | "replace":
-                parent[key] = deepcopy(operation["value"])
-            case "remove":
-                del parent[key]
-            case "test" if parent[key] == operation["value"]:
-                pass
-            case other:
-                raise ValueError(other)
+    try:
+        for operation in operations:
+            value = apply_patch(value, [_to_standard(operation, value)], in_place=True)
+    except (JsonPatchException, JsonPointerException) as error:
+        raise ValueError(error) from error
+    if not isinstance(value, dict) or not isinstance(value.get("kind"), str):
+        raise TypeError("the result is no Kubernetes object")
+    return value
 
 
-def _resolve(value: Any, pointer: str) -> tuple[Any, Any]:
-    """Return the map or list that a JSON pointer leads into, and the key or index in it."""
-    *steps, last = (step.replace("~1", "/").replace("~0", "~") for step in pointer.split("/")[1:])
-    for step in steps:
-        value = value[int(step) if isinstance(value, list) else step]
-    if isinstance(value, list):
-        return value, len(value) if last == "-" else int(last)
-    return value, last
+def _to_standard(operation: dict[str, Any], value: dict[str, Any]) -> dict[str, Any]:
+    """Rewrite what kustomize accepts in an operation on ``value``, and the RFC doesn't."""
+    # Kustomize ignores any text before the first slash, and takes a stray tilde literally.
+    path = re.sub("~(?![01])", "~0", re.sub("^[^/]+/", "/", operation["path"]))
+    steps = JsonPointer(path).parts
+    action = operation["op"]
+    for depth, step in enumerate(steps):
+        parent = JsonPointer.from_parts(steps[:depth]).resolve(value)
+        is_last = depth == len(steps) - 1
+        if isinstance(parent, list) and step != "-":
+            # A negative index counts from the end, so `add` at -1 appends.
+            places = len(parent) + 1 if is_last and action == "add" else len(parent)
+            steps[depth] = str(range(places)[int(step)] if step.startswith("-") else int(step))
+        elif is_last and action == "replace" and isinstance(parent, dict):
+            action = "add"  # the key may be missing
+    return {"value": None, **operation, "op": action, "path": JsonPointer.from_parts(steps).path}

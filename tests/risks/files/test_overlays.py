@@ -70,13 +70,66 @@ def test_an_overlay_is_judged_with_its_changes(tmp_path: Path, text: str) -> Non
     assert answer.json["unread"] == []
 
 
-@pytest.mark.parametrize("text", OVERLAYS)
-def test_kustomize_gives_the_same_objects(tmp_path: Path, text: str) -> None:
-    folder = overlay(tmp_path, text)
+def assert_same_as_kustomize(folder: Path) -> None:
     command = [find_program("kubectl", "kubernetes-client"), "kustomize", str(folder)]
     rendered = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     expected = {type(item): item for item, _ in parse("-", rendered)[0]}
     assert {type(item): item for item, _ in render(folder).objects} == expected
+
+
+@pytest.mark.parametrize("text", OVERLAYS)
+def test_kustomize_gives_the_same_objects(tmp_path: Path, text: str) -> None:
+    assert_same_as_kustomize(overlay(tmp_path, text))
+
+
+def with_operations(folder: Path, operations: str) -> Path:
+    overlay(folder, "patches: [{path: operations.yaml, target: {kind: Deployment}}]")
+    (folder / "live/operations.yaml").write_text(f"- {operations}\n")
+    return folder / "live"
+
+
+CONTAINERS = "/spec/template/spec/containers"
+
+
+@pytest.mark.parametrize(
+    "operations",
+    [
+        "{op: replace, path: /spec/template/spec/nodeName, value: missing-before}",
+        f"{{op: replace, path: {CONTAINERS}/-1/image, value: last}}",
+        f"{{op: replace, path: {CONTAINERS}/00/image, value: first}}",
+        f"{{op: add, path: {CONTAINERS}/-1, value: {{name: last, image: x}}}}",
+        f"{{op: add, path: {CONTAINERS}/-, value: {{name: last, image: x}}}}",
+        f"{{op: copy, from: {CONTAINERS}, path: /spec/template/spec/initContainers}}",
+        f"{{op: move, from: {CONTAINERS}/0/readinessProbe, path: {CONTAINERS}/0/livenessProbe}}",
+        f"{{op: add, path: {CONTAINERS}/0/readinessProbe}}",
+        "{op: add, path: /spec/template/metadata/labels/a~b~1c, value: x}",
+        "{op: add, path: ignored/spec/replicas, value: 4}",
+        "{op: test, path: /spec/replicas, value: 1}\n- {op: remove, path: /spec/replicas}",
+    ],
+)
+def test_a_json_patch_is_applied_as_by_kustomize(tmp_path: Path, operations: str) -> None:
+    assert_same_as_kustomize(with_operations(tmp_path, operations))
+
+
+@pytest.mark.parametrize(
+    "operations",
+    [
+        "{op: remove, path: /spec/missing}",
+        "{op: replace, path: /spec/missing/key, value: 1}",
+        f"{{op: add, path: {CONTAINERS}/7, value: {{}}}}",
+        f"{{op: remove, path: {CONTAINERS}/-2}}",
+        "{op: test, path: /spec/replicas, value: 2}",
+        "{op: replace, path: '', value: text}",
+        "{op: remove, path: /kind}",
+        "{op: move, path: /spec/replicas}",
+        "{op: unknown, path: /spec}",
+        "{op: add, path: 1}",
+        "text",
+    ],
+)
+def test_a_json_patch_that_does_not_fit_is_an_error(tmp_path: Path, operations: str) -> None:
+    answer = scan(with_operations(tmp_path, operations))
+    assert (answer.code, "can't apply the changes" in answer.err) == (2, True)
 
 
 def test_each_overlay_is_an_environment_and_a_base_is_not(tmp_path: Path) -> None:
