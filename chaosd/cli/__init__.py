@@ -1,6 +1,7 @@
 """The command line. Read ``commands`` first: it lists the module of each command.
 
-Slow imports (Kubernetes, the daemon) wait until they are needed. Rules belong in lower packages.
+In most commands every import is lazy (``interpreter``), so no module may depend on the side effect
+of an import. Rules belong in lower packages.
 """
 
 import gc

@@ -4,10 +4,42 @@ import atexit
 import gc
 import os
 import sys
+from collections.abc import Sequence
 from importlib import import_module
 
 _STARTUP_OBJECTS = 250_000
 """More than the daemon's imports create. Those are rarely garbage, so scanning them is wasted."""
+EAGER_COMMANDS = frozenset({"run", "try", "sandbox", "witness", "check", "check-backup"})
+"""These kill, serve, or work in threads against a deadline, and must not stop there to import."""
+_LAZY_PACKAGES = sys.stdlib_module_names | {
+    "chaosd",
+    "jinja2",
+    "kubernetes",
+    "msgspec",
+    "pydantic",
+    "pydantic_core",
+    "typer",
+    "urllib3",
+    "yaml",
+}
+"""The packages whose imports may wait. tests/cli/test_lazy_imports.py runs them that way. Others,
+such as boto3, may depend on an import's side effects."""
+
+
+def defer_imports(command: str | None, arguments: Sequence[str]) -> None:
+    """Make all later imports lazy, unless the command is one of ``EAGER_COMMANDS``.
+
+    Most commands use only about half of the modules that they would import.
+    """
+    # `explain --check` sends test requests from threads, and an import would leave gaps in them.
+    if command not in EAGER_COMMANDS and "--check" not in arguments:
+        sys.set_lazy_imports_filter(_may_wait)
+        sys.set_lazy_imports("all")
+
+
+def _may_wait(importer: str | None, *_: object) -> bool:
+    """Whether a module's imports may be lazy. Generated code, such as a template, has no name."""
+    return importer is not None and importer.partition(".")[0] in _LAZY_PACKAGES
 
 
 def tune_interpreter() -> None:

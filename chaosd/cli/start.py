@@ -15,6 +15,7 @@ from contextlib import suppress
 from functools import partial
 
 from chaosd.cli.failure_code import choose_failure_code
+from chaosd.cli.interpreter import defer_imports
 from chaosd.cli.pod_memory import (
     CGROUP,
     MIB,
@@ -185,6 +186,7 @@ def main(cgroup: str = CGROUP, prefix: str = _PREFIX) -> None:
     except SystemExit as refusal:
         print(refusal, file=sys.stderr)
         raise SystemExit(choose_failure_code(command)) from None
+    defer_imports(command, sys.argv[1:])
     if sys.argv[1:] == ["--version"]:
         return print_version()
     try:

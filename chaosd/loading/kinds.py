@@ -1,5 +1,6 @@
 """Load the kinds of victims that plug-ins provide through ``chaosd.victims`` entry points."""
 
+import sys
 from collections import UserDict
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache
@@ -28,6 +29,9 @@ class NotInstalled(Exception):
 def _load_plugin(target: TargetKind) -> type[Target]:
     """Return the Target class that a plug-in provides for a kind. Raises NotInstalled."""
     for entry in entry_points(group=GROUP, name=str(target)):
+        # Most commands import lazily, but a plug-in may depend on an import's side effects.
+        sys.set_lazy_imports("normal")
+        sys.set_lazy_imports_filter(None)
         try:
             kind: type[Target] = entry.load()
         except Exception as error:

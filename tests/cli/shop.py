@@ -22,7 +22,7 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.controllers import Controllers
 from chaosd.sandbox.pods import Timings
 from chaosd.sandbox.server import AcceleratedClock
-from tests.cli.support import Answer, chaosd, config
+from tests.cli.support import Answer, chaosd, config, installed
 from tests.support import scenarios
 from tests.support.sandbox import SandboxServer
 from tests.support.tape import Tape
@@ -77,6 +77,10 @@ class Shop:
     def say(self, *args: object, stdin: str = "", **environ: str) -> Answer:
         """Give a command to this cluster."""
         return chaosd(*args, stdin=stdin, KUBECONFIG=str(self.kubeconfig), **environ)
+
+    def run(self, *args: object) -> Answer:
+        """Like ``say``, but run the installed program, whose imports are lazy."""
+        return installed(*args, KUBECONFIG=str(self.kubeconfig))
 
     def connect(self) -> Connection:
         return connect(str(self.kubeconfig))

@@ -15,6 +15,7 @@ from chaosd.cli.main import app
 ROOT = Path(__file__).parent.parent.parent
 EXAMPLES = sorted((ROOT / "config").glob("*.yaml"))
 NOWHERE = "/nonexistent/kubeconfig"
+_ENVIRON = {"KUBECONFIG": NOWHERE, "USER": "ann", "HOSTNAME": "laptop"}
 _PROGRAM = get_command(app)
 """Built once. `CliRunner.invoke` builds it for every call, which is a fifth of its time."""
 
@@ -39,7 +40,7 @@ def chaosd(*args: object, stdin: str | bytes = "", **environ: str) -> Answer:
 
     What is not foreseen raises, as it would end in a traceback.
     """
-    env = {"KUBECONFIG": NOWHERE, "USER": "ann", "HOSTNAME": "laptop", **environ}
+    env = {**_ENVIRON, **environ}
     with CliRunner().isolation(input=stdin, env=env) as streams:
         with pytest.raises(SystemExit) as ended:
             _PROGRAM.main([str(arg) for arg in args], prog_name="chaosd")
@@ -53,6 +54,14 @@ def in_a_process(*args: object) -> Answer:
     """The same in a process of its own, for commands that heed signals."""
     command = [sys.executable, "-m", "chaosd.cli.main", *map(str, args)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
+    return Answer(done.returncode, done.stdout, done.stderr)
+
+
+def installed(*args: object, **environ: str) -> Answer:
+    """Run the console script. Only there are imports lazy."""
+    command = [Path(sys.executable).with_name("chaosd"), *map(str, args)]
+    env = {**_ENVIRON, "PYTHONUTF8": "1", **environ}
+    done = subprocess.run(command, env=env, input="", capture_output=True, text=True, check=False)
     return Answer(done.returncode, done.stdout, done.stderr)
 
 

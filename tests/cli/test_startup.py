@@ -163,3 +163,23 @@ objects = [[] for _ in range(300_000)]
 print(gc.get_threshold() == usual, gc.callbacks)
 """
     assert run_python(code) == "True []\n"
+
+
+@pytest.mark.parametrize(
+    ("line", "mode"),
+    [
+        ("halt", "all"),
+        ("explain web", "all"),
+        ("explain web --check", "normal"),
+        ("run chaosd.yaml", "normal"),
+        ("try web", "normal"),
+        ("sandbox", "normal"),
+        ("witness", "normal"),
+    ],
+)
+def test_imports_are_lazy_unless_a_command_kills_serves_or_measures(line: str, mode: str) -> None:
+    code = (
+        "import atexit, sys; atexit.register(lambda: print(sys.get_lazy_imports()))\n"
+        "from chaosd.cli.start import main; main()"
+    )
+    assert run_python(code, *line.split(), "--help").split()[-1] == mode

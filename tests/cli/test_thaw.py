@@ -51,6 +51,13 @@ def pod(shop: Shop) -> str:
     return intent.victim.path
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("words", [("halt",), ("undo", "--all")], ids=" ".join)
+def test_the_installed_command_thaws(shop: Shop, pod: str, words: tuple[str, ...]) -> None:
+    answer = shop.run(*words, "--file", shop.file)
+    assert (answer.code, is_frozen(shop)) == (0, False), answer
+
+
 def test_it_is_listed_and_thawed_by_its_name(shop: Shop, pod: str) -> None:
     assert f"To thaw it now: chaosd undo {pod}" in shop.say("undo").out
     assert [entry["pod"] for entry in shop.say("undo", "-o", "json").json["frozen"]] == [pod]
