@@ -629,19 +629,6 @@ def test_one_release_in_a_namespace(cluster: Cluster, releases: Releases) -> Non
     cluster.run("delete", "--wait=false", "namespace", "twice-a", "twice-b")
 
 
-def test_an_upgrade_refuses_replicas_until_it_is_removed(cluster, releases, tmp_path):
-    """Ignoring it would change the number of pods unnoticed."""
-    there = ("monkey", "--namespace=from-replicas")
-    old_chart = check_out(LATEST, tmp_path, "deploy/chart") / "deploy/chart"
-    flags = ("--create-namespace", "--set=image.repository=chaosd,replicas=2")
-    assert "deployed" in releases.say("install", *there, *flags, chart=old_chart)
-    upgrade = ("upgrade", *there, "--reset-then-reuse-values")
-    assert "'replicas' not allowed" in releases.say(*upgrade)
-    assert "deployed" in releases.say(*upgrade, "--set=replicas=null,replicaCount=2")
-    assert "deployed" in releases.say(*upgrade)
-    cluster.run("delete", "--wait=false", "namespace", "from-replicas")
-
-
 @pytest.mark.parametrize(("override", "name"), [("", "monkey-chaosd"), ("monkey", "monkey")])
 @pytest.mark.parametrize("reuse", ["--reuse-values", "--reset-then-reuse-values"])
 def test_an_upgrade_keeps_the_objects_of_the_last_release(

@@ -44,8 +44,7 @@ def configuration_of(chaosd, tenant):
             {**evict, "name": "once", "limits": {"perDay": 1}},
             {**evict, "name": "paused"},
             {**scheduled, "name": "scheduled", "limits": {"perDay": 1}},
-            # The older release must know each key.
-            chaosd.policy("drain", deadline="45m", hold="15m") | {"node": {}},
+            chaosd.policy("drain", deadline="45m", hold="15m"),
         ],
     }
 

@@ -1,4 +1,4 @@
-"""The real code of 0.4.0 on the ledger that we write, as in its commands or after a rollback."""
+"""The last release's real code reads our ledger, as in its commands or after a rollback."""
 
 import json
 import subprocess
@@ -11,7 +11,7 @@ from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.store import decode, encode
 from tests.evidence.every_kill import KILLS
 from tests.stored import stored
-from tests.support.releases import check_out
+from tests.support.releases import LATEST, check_out
 from tests.support.scenes import cuts, freezes, partial_drains
 from tests.support.scenes.drains import held, taints
 
@@ -49,14 +49,14 @@ def partial_drain():
 
 
 @pytest.mark.slow
-def test_0_4_0_reads_every_kind_of_kill_and_knows_what_to_undo(tmp_path):
+def test_the_last_release_reads_every_kind_of_kill_and_knows_what_to_undo(tmp_path):
     under_way = [held(), partial_drain(), freezes.frozen_scene(), cuts.cut_scene()]
     texts = [process.context.store.read().document.text for _, process in under_way]
     kills = [msgspec.structs.replace(it, id=f"{n:020x}") for n, it in enumerate(KILLS.values())]
     texts.append(encode(Ledger(outcomes={kill.id: kill for kill in kills})))
     texts.append(encode(decode(stored("ledger-4-c90c51eb-packed.json"))))
 
-    found, known_enums = read(texts, check_out("c90c51eb", tmp_path, "chaosd"))
+    found, known_enums = read(texts, check_out(LATEST, tmp_path, "chaosd"))
 
     written, enums = read(texts)
     assert found == written

@@ -2,7 +2,8 @@
 
 | Files | Release | State |
 | --- | --- | --- |
-| *-c90c51eb-* | 0.4.0 | see below; on a simulated cluster |
+| *-bf5ddc24-* | 0.5.0 | see below; on a simulated cluster |
+| *-c90c51eb-* | 0.4.0 | likewise |
 | *-d919e2ac-* | 0.3.0 | likewise |
 | *-c37f83af-* | 0.2.0 | likewise |
 | *-311aa7c9-* | 311aa7c9 | likewise |
@@ -45,6 +46,10 @@ of these drains were scripted. `dead`: a node was rebooted without a drain. `han
 `unused`: in a cut, a pod hung, stayed broken, or sent no packet. `packed`: a day with 1,000 kills,
 1,000 dry runs and 3,020 refusals of 251 workloads, which the release's rules and store wrote. All
 but the last 20 are packed.
+
+Release 0.5.0. `draining`, `loss`, `sums`, `frozen`, `cut` and `partial`: as before. `kinds`: the
+scripted kills of its tests/evidence/every_kill.py, as its store wrote them. results-* has the
+result and the weaknesses that it gave each.
 """
 
 from pathlib import Path

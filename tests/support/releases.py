@@ -7,8 +7,8 @@ from pathlib import Path
 
 from tests.support.missing import lacks
 
-LATEST = "c90c51eb"
-"""The commit of version 0.4.0. tools/cluster/run.sh reads it from here."""
+LATEST = "bf5ddc24"
+"""The commit of version 0.5.0. tools/cluster/run.sh reads it from here."""
 
 
 def check_out(commit: str, folder: Path, *paths: str) -> Path:
