@@ -2,11 +2,16 @@
 
 import json
 import re
+import socket
+import ssl
+from base64 import b64encode
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
+from select import select
 from typing import NamedTuple
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -20,8 +25,10 @@ from chaosd.sandbox.witness import witness_key
 from tests.cli.held_nodes import holding
 from tests.cli.shop import FILE, WEB, Shop, leading
 from tests.cli.support import Answer, chaosd, config, installed
+from tests.real.kubeconfig import write_kubeconfig
 from tests.risks.repository import app, write
 from tests.support import scenarios
+from tests.support.etcd_members.authority import Authority, Tls
 from tests.support.marks import linux_only
 from tests.support.ports import steady_ports
 
@@ -108,7 +115,7 @@ CASES = {
     "plan --days 1": Case(empty, "web"),
     "windows": Case(with_holidays, "open"),
     "ledger show": Case(unrecovered, "web"),
-    "ledger init --yes": Case(lambda _: None, "-"),
+    "ledger init --yes": Case(lambda _: None, "chaosd"),
     "ledger repair --yes": Case(damaged, "ledger"),
 }
 WITHOUT_A_CLUSTER = ("schema", "probes")
@@ -145,6 +152,55 @@ def test_a_command_answers_as_with_eager_imports(tmp_path, line, output):
     assert (answer.code, case.expected in answer.out) == (case.code, True), answer
     assert output == "text" or json.loads(answer.out)
     assert outline(answer) == outline(ask(tmp_path / "2", case, Shop.say, words))
+
+
+@contextmanager
+def behind_tls(shop: Shop, tls: Tls) -> Iterator[str]:
+    """Serve the shop's API with TLS, at the yielded URL."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(tls.cert, tls.key)
+
+    def relay(connection):
+        with (
+            suppress(OSError),
+            context.wrap_socket(connection, server_side=True) as client,
+            socket.create_connection(("127.0.0.1", urlsplit(shop.server.url).port)) as server,
+        ):
+            while True:
+                source = select([client, server], [], [])[0][0]
+                if not (data := source.recv(1 << 16)):
+                    return
+                (server if source is client else client).sendall(data)
+
+    [port] = steady_ports(1)
+    with closing(Listener(("127.0.0.1", port), relay)):
+        yield f"https://127.0.0.1:{port}"
+
+
+@pytest.mark.parametrize("sign_in", ["token", "certificate", "plug-in", "untrusted server"])
+def test_halt_signs_in_as_on_a_real_cluster(shop, tmp_path, sign_in):
+    empty(shop)
+    authority = Authority(tmp_path)
+    own = authority.issue("ann")
+    version = {"apiVersion": "client.authentication.k8s.io/v1beta1"}
+    credential = json.dumps({**version, "kind": "ExecCredential", "status": {"token": "t"}})
+    users = {
+        "certificate": {
+            "client-certificate-data": b64encode(own.cert.read_bytes()).decode(),
+            "client-key-data": b64encode(own.key.read_bytes()).decode(),
+        },
+        "plug-in": {"exec": {**version, "command": "/bin/echo", "args": [credential]}},
+    }
+    is_trusted = sign_in != "untrusted server"
+    ca = authority.ca if is_trusted else Authority(tmp_path, "other").ca
+    with behind_tls(shop, authority.issue("server")) as url:
+        file = write_kubeconfig(tmp_path / "with-tls", url, ca=ca)
+        kubeconfig = json.loads(file.read_text())
+        kubeconfig["users"][0]["user"] = users.get(sign_in, {"token": "t"})
+        file.write_text(json.dumps(kubeconfig))
+        answer = installed("halt", "--timeout=1", "--kubeconfig", file)
+    assert (answer.code == 0, shop.ledger().halt is not None) == (is_trusted, is_trusted), answer
+    assert is_trusted or "not trusted" in answer.err
 
 
 PROBE = {"type": "http", "url": "https://shop.example.com/"}
