@@ -28,7 +28,8 @@ type Limits = Mapping[str, float]
 
 def read_budgets(file: Path = FILE) -> dict[str, Limits]:
     """Return the budgets of each benchmark that has some."""
-    return json.loads(file.read_text(encoding="utf-8"))
+    budgets: dict[str, Limits] = json.loads(file.read_text(encoding="utf-8"))
+    return budgets
 
 
 def apply_budgets(figures: Sequence[Figure], yardstick: float, limits: Limits) -> Iterator[Figure]:

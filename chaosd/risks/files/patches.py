@@ -49,7 +49,7 @@ def _merge_list(items: list[Any], patches: list[Any], keys: tuple[str, ...]) -> 
     return [item for item in (*patched, *unpatched.values()) if item is not None]
 
 
-def apply_operations(value: dict[str, Any], operations: list[Any]) -> dict[str, Any]:
+def apply_operations(value: Any, operations: list[Any]) -> dict[str, Any]:
     """Apply a JSON patch (RFC 6902) as kustomize does. Changes ``value``, and returns the result.
 
     Raises ValueError, LookupError, TypeError or AttributeError if it doesn't fit the value.
