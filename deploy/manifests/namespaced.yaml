@@ -23,7 +23,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 # Only chaosd's own pods get a token, by requesting it in their spec.
 automountServiceAccountToken: false
 
@@ -37,7 +37,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 data:
   chaosd.yaml: |
     namespaces:
@@ -60,7 +60,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 rules:
   # For the ledger.
   - apiGroups: [""]
@@ -114,7 +114,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 rules:
   # For opt-in and veto by namespace.
   - apiGroups: [""]
@@ -195,7 +195,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -215,7 +215,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -235,7 +235,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   selector:
     app.kubernetes.io/name: chaosd
@@ -256,7 +256,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: chaosd
     app.kubernetes.io/name: chaosd
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
   annotations:
     # A gap is safe: nothing is killed while chaosd is down.
     chaosd.io/ignore-risks: one-replica,no-budget
@@ -272,7 +272,7 @@ spec:
       labels:
         app.kubernetes.io/instance: chaosd
         app.kubernetes.io/name: chaosd
-        app.kubernetes.io/version: 0.5.0
+        app.kubernetes.io/version: 0.6.0
     spec:
       serviceAccountName: chaosd
       automountServiceAccountToken: true
@@ -288,7 +288,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: chaosd
-          image: chaosd:0.5.0
+          image: chaosd:0.6.0
           imagePullPolicy: IfNotPresent
           args:
             - run

@@ -50,7 +50,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: witness
-          image: chaosd:0.5.0 # CHANGE: the image that chaosd runs
+          image: chaosd:0.6.0 # CHANGE: the image that chaosd runs
           args:
             - witness
             - redis
