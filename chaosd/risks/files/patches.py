@@ -15,6 +15,8 @@ _MERGE_KEYS = {
 }
 """The lists that are merged, by the key that identifies an item. Other lists are replaced."""
 _DIRECTIVE = "$patch"
+_ACTIONS = ("add", "replace", "remove", "test")
+"""With ``copy`` or ``move``, each line of a patch could double an object's size or depth."""
 
 
 def merge(value: Any, patch: Any, *, merges_lists: bool, field: str = "") -> Any:
@@ -66,12 +68,14 @@ def apply_operations(value: Any, operations: list[Any]) -> dict[str, Any]:
 
 def _to_standard(operation: dict[str, Any], value: dict[str, Any]) -> dict[str, Any]:
     """Rewrite what kustomize accepts in an operation on ``value``, and the RFC doesn't."""
-    # Kustomize ignores any text before the first slash, and takes a stray tilde literally.
-    path = re.sub("~(?![01])", "~0", re.sub("^[^/]+/", "/", operation["path"]))
-    steps = JsonPointer(path).parts
     action = operation["op"]
+    if action not in _ACTIONS:
+        raise ValueError(action)
+    # Kustomize ignores any text before the first slash, and takes a stray tilde literally.
+    path = JsonPointer(re.sub("~(?![01])", "~0", re.sub("^[^/]+/", "/", operation["path"])))
+    steps = path.parts
+    parent: Any = value
     for depth, step in enumerate(steps):
-        parent = JsonPointer.from_parts(steps[:depth]).resolve(value)
         is_last = depth == len(steps) - 1
         if isinstance(parent, list) and step != "-":
             # A negative index counts from the end, so `add` at -1 appends.
@@ -79,4 +83,8 @@ def _to_standard(operation: dict[str, Any], value: dict[str, Any]) -> dict[str, 
             steps[depth] = str(range(places)[int(step)] if step.startswith("-") else int(step))
         elif is_last and action == "replace" and isinstance(parent, dict):
             action = "add"  # the key may be missing
-    return {"value": None, **operation, "op": action, "path": JsonPointer.from_parts(steps).path}
+        if not is_last:
+            parent = path.walk(parent, steps[depth])
+    # A copy, because one patch may be applied to many objects.
+    new = deepcopy(operation.get("value"))
+    return {"op": action, "path": JsonPointer.from_parts(steps).path, "value": new}
