@@ -104,7 +104,13 @@ def _read_pieces(file: IO[bytes], stack: ExitStack) -> Iterator[bytes]:
             yield piece
     except EOFError:
         raise CheckFailed(Outcome.TRUNCATED, "The compressed file ends too early.") from None
-    except zlib.error, lzma.LZMAError, zstd.ZstdError, zipfile.BadZipFile:
+    except zstd.ZstdError as error:
+        # Like the zstd program, Python refuses a window of over 128 MiB. Such a file may be good.
+        if "memory" in str(error):
+            detail = "Unpacking it takes too much memory. Compress it with at most zstd --long=27."
+            raise CheckFailed(Outcome.UNREADABLE, detail) from None
+        raise damaged from None
+    except zlib.error, lzma.LZMAError, zipfile.BadZipFile:
         raise damaged from None
     except OSError as error:
         if error.errno is None:  # from gzip or bz2, which may quote the data
@@ -124,9 +130,7 @@ def _open_unpacked(file: IO[bytes], stack: ExitStack) -> IO[bytes] | BufferedIOB
     if start.startswith(b"PK\x03\x04"):
         return _open_zip_member(file, stack)
     if _ZSTD_MAGIC.match(start):
-        # With the default limit, a good file of `zstd --long=31` would seem damaged.
-        window = zstd.DecompressionParameter.window_log_max
-        return stack.enter_context(zstd.ZstdFile(file, options={window: window.bounds()[1]}))
+        return stack.enter_context(zstd.ZstdFile(file))
     if start.startswith(b"\x04\x22\x4d\x18"):
         detail = "It is compressed with lz4. chaosd unpacks only gzip, bzip2, xz, zstd and zip."
         raise CheckFailed(Outcome.UNREADABLE, detail)

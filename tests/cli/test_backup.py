@@ -125,6 +125,11 @@ def zipped(*names: str, method: int = zipfile.ZIP_STORED) -> bytes:
     return file.getvalue()
 
 
+def zstd_with_long_window(log: int) -> bytes:
+    compressor = zstd.ZstdCompressor(options={zstd.CompressionParameter.window_log: log})
+    return compressor.compress(SNAPSHOT) + compressor.flush()
+
+
 FILES = {
     "gzip, cut": (gzip.compress(SNAPSHOT)[:-20], "truncated"),
     "gzip, damaged": (gzip.compress(SNAPSHOT)[:-8] + bytes(8), "corrupted"),
@@ -136,6 +141,7 @@ FILES = {
     "zip of two": (zipped("a", "b"), "unreadable"),
     "zstd, cut": (zstd.compress(SNAPSHOT)[:-20], "truncated"),
     "zstd, damaged": (b"\x28\xb5\x2f\xfd" + SNAPSHOT, "corrupted"),
+    "zstd, huge window": (zstd_with_long_window(28), "unreadable"),
     "lz4": (b"\x04\x22\x4d\x18" + SNAPSHOT, "unreadable"),
     "tar": (gzip.compress(tarfile.TarInfo("etcd.db").tobuf() + SNAPSHOT), "unreadable"),
     "an error page": (f"<Error>{SECRET}</Error>".encode(), "notASnapshot"),
@@ -150,17 +156,12 @@ def test_a_file_that_is_no_snapshot_runs_no_program(desk: Desk, name: str) -> No
     assert list(desk.programs.glob("*.pid")) == []
 
 
-def zstd_with_long_window() -> bytes:
-    compressor = zstd.ZstdCompressor(options={zstd.CompressionParameter.window_log: 28})
-    return compressor.compress(SNAPSHOT) + compressor.flush()
-
-
 PACKED = {
     "gzip": gzip.compress(SNAPSHOT),
     "bzip2": bz2.compress(SNAPSHOT),
     "xz": lzma.compress(SNAPSHOT),
     "zstd": zstd.compress(SNAPSHOT),
-    "zstd --long": zstd_with_long_window(),
+    "zstd --long": zstd_with_long_window(27),
     "pzstd": b"\x50\x2a\x4d\x18\x04\0\0\0size" + zstd.compress(SNAPSHOT),
     "zip with deflate": zipped("a", method=zipfile.ZIP_DEFLATED),
     "zip with bzip2": zipped("a", method=zipfile.ZIP_BZIP2),
