@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.checks.cut import check_cut
 from chaosd.history.old_records import read_shown
+from chaosd.k8s.meta import is_workload_key
 from chaosd.ledger.broken import BrokenPod
 from chaosd.ledger.fair_bound import bound_fairly
 from chaosd.ledger.ledger import Intent, Ledger, workload_hash
@@ -27,7 +28,9 @@ def note_broken_pods(ledger: Ledger) -> Ledger:
     """Add the pods that the ledger's cuts left broken, and drop those that were forgiven."""
     pods = dict(ledger.broken)
     for intent in ledger.all_intents():
-        pod = _find_broken_pod(intent) if intent.cut else None
+        if not (intent.cut and is_workload_key(intent.workload)):  # the ledger stores no other key
+            continue
+        pod = _find_broken_pod(intent)
         # The newest pod of each workload is enough: no other is cut while that one is there.
         if pod and pod.at >= pods.get(intent.workload, pod).at:
             pods[intent.workload] = pod

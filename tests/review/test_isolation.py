@@ -20,7 +20,7 @@ from tests.support.consent import TO_LOST_JOBS
 from tests.support.failing import stayed_broken
 from tests.support.scenes import drains, freezes, troubles
 from tests.support.scenes.cuts import CUT, allow_cuts
-from tests.support.scenes.helper_side import HELPER, HELPERS
+from tests.support.scenes.helper_side import HELPER, HELPERS, lost
 from tests.support.scenes.scene import Scene, codes, configured, only, policy
 from tests.support.tape import Tape
 
@@ -164,13 +164,16 @@ def two_pods(cluster):
     allow_cuts(cluster, "dns")
 
 
-@pytest.mark.parametrize("is_fixed", [False, True])
-def test_nothing_is_killed_while_broken_pods_may_be_missing_from_the_ledger(is_fixed):
-    _, process, reviewer = unjudged_cut()
-    if is_fixed:  # but the ledger hasn't been written since
-        reviewer.job = None
+def test_nothing_is_killed_while_broken_pods_may_be_missing_from_the_ledger():
+    scene, process, reviewer = unjudged_cut()
+    broken = only(scene).victim
     assert codes(process.attempt(policy="evict")) == {Code.UNREADABLE}
     assert "judge earlier kills: Bug " in process.tape.failures
+    reviewer.job = None
+    scene.fault(do="status", status=422, verbs=("patch",), path="-ledger", count=1)
+    assert process.attempt(policy="evict").result == "skipped"
+    assert process.attempt(policy="evict").result == "killed"
+    assert lost(scene) == [broken.path]
 
 
 def test_a_cut_is_kept_until_it_could_be_judged():
