@@ -15,7 +15,7 @@ from chaosd.config.model import EtcdCluster
 from chaosd.kill.context import Context
 from chaosd.ledger.ledger import EtcdCost, Intent
 from chaosd.measure.aftermath.etcd_cost import Leaders, Reads, sum_up
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.dial import StartThread
 from chaosd.victims.etcd.clusters import EtcdClusters
 from chaosd.victims.etcd.health import LEARNER
 
@@ -30,7 +30,7 @@ _MAX_OVERTIME = timedelta(minutes=5)
 class EtcdMeter:
     """Measures the kills of this process. ``start`` runs something on a thread of its own."""
 
-    def __init__(self, context: Context, clusters: EtcdClusters, start: Start) -> None:
+    def __init__(self, context: Context, clusters: EtcdClusters, start: StartThread) -> None:
         self._context = context
         self._clusters = clusters
         self._start = start

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from chaosd.actions import facts_of
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.coverage import next_step
+from chaosd.evidence.coverage import describe_next_step
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.steps import Step
 from chaosd.evidence.wording.checks.combined import CombinedWording
@@ -117,7 +117,7 @@ def judge_best_case(
     # that the owner can do something about.
     spots = assessment.coverage.blind_spots
     first = next((spot for spot in spots if spot.step), None)
-    best = BestResult(assessment.outcome, next_step(spots), balancer, callers)
+    best = BestResult(assessment.outcome, describe_next_step(spots), balancer, callers)
     return replace(best, step=first.step, command=first.command) if first else best
 
 

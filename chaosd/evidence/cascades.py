@@ -28,7 +28,6 @@ from msgspec.structs import replace
 from chaosd.evidence.codes import FALLS_WITH_OTHERS
 from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.wording.findings import bystanders as words
-from chaosd.evidence.wording.findings.bystanders import describe_counted, describe_symptom
 from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import NODE
@@ -38,8 +37,6 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.shown import Bystanders, Hurt, Shown, Weakness
 from chaosd.text import as_sentence, several
-
-__all__ = ["describe_counted", "describe_symptom"]
 
 MAX_KILLS = 10
 """How many of the newest kills of one victim and kind are evidence."""
@@ -102,7 +99,7 @@ class Series(Struct, frozen=True, gc=False):
     """None for nodes. They count as one victim, since the same one is rarely drawn twice."""
 
 
-class Beside(Struct, frozen=True, gc=False):
+class BystanderEvidence(Struct, frozen=True, gc=False):
     """What one kill shows of other workloads, and with which kills that is compared."""
 
     series: Series
@@ -110,7 +107,7 @@ class Beside(Struct, frozen=True, gc=False):
     bystanders: Bystanders
 
 
-def find_beside(kill: Kill) -> Beside | None:
+def find_bystander_evidence(kill: Kill) -> BystanderEvidence | None:
     """Return what a kill shows of other workloads; None if it is no evidence about them."""
     bystanders = _without_explained(kill.shown)
     # After a node has died, workloads that had no pod on it get test requests too. One that kept
@@ -133,7 +130,7 @@ def find_beside(kill: Kill) -> Beside | None:
         return None
     victim = None if kill.workload.startswith(f"{NODE}/") else kill.workload
     series = Series(nouns(kill.kind, without_drain=kill.shown.without_drain), victim)
-    return Beside(series, kill.kind, bystanders if bystanders.hurt else _HARMLESS)
+    return BystanderEvidence(series, kill.kind, bystanders if bystanders.hurt else _HARMLESS)
 
 
 class Cascades:
@@ -144,7 +141,7 @@ class Cascades:
 
     def note(self, kill: Kill) -> None:
         """Add a kill. Only the newest ones of each victim and kind are kept."""
-        beside = find_beside(kill)
+        beside = find_bystander_evidence(kill)
         if beside is None:
             return
         newest = self._kills.setdefault(beside.series, [])

@@ -73,7 +73,7 @@ CHECKED_BY: dict[Basis, str] = {
 """Each basis in words that follow "checked by"."""
 
 
-class Blind(StrEnum):
+class BlindSpotKind(StrEnum):
     """The kinds of blind spot: what a measurement can't see of a workload."""
 
     DATA = "data"
@@ -108,7 +108,7 @@ class BlindSpot(Struct, frozen=True, rename="camel"):
     """Something that a kill didn't check of a ``workload``. Its fields appear in JSON."""
 
     workload: str
-    code: Blind
+    code: BlindSpotKind
     what: str
     """Its name in words that precede "not checked", such as "data"."""
     step: StepText | None = None
@@ -151,7 +151,9 @@ class Coverage(Struct, frozen=True):
     @property
     def sentences(self) -> str:
         """The method, the blind spots and the next step, as sentences."""
-        return " ".join(filter(None, (as_sentence(self.clause), next_step(self.blind_spots))))
+        return " ".join(
+            filter(None, (as_sentence(self.clause), describe_next_step(self.blind_spots)))
+        )
 
 
 def basis_of_tries(result: ServiceCheck, default: Basis) -> Basis:
@@ -168,12 +170,12 @@ def name_blind_spots(spots: Sequence[BlindSpot]) -> str | None:
     return f"{', '.join(others)} and {last} not checked" if others else f"{last} not checked"
 
 
-def next_step(spots: Sequence[BlindSpot]) -> str | None:
+def describe_next_step(spots: Sequence[BlindSpot]) -> str | None:
     """Say how to check the first blind spot that can be checked; None if none can."""
     return next((f"To check {spot.what}, {spot.step}." for spot in spots if spot.step), None)
 
 
-def unchecked_callers(
+def find_unchecked_callers(
     workload: str, result: ServiceCheck, *, keeps_data: bool
 ) -> Iterator[BlindSpot]:
     """Yield the blind spot, if any, of a workload whose Service got no tries that count."""
@@ -183,21 +185,21 @@ def unchecked_callers(
     if not key.namespace:
         if key.kind != NODE:
             why = "to notice such errors, add a probe (a query or URL) to chaosd's configuration"
-            yield BlindSpot(workload, Blind.CALLERS, "clients", why=why)
+            yield BlindSpot(workload, BlindSpotKind.CALLERS, "clients", why=why)
     # Its data is a blind spot already, and the witness for that would cover its clients too.
     elif keeps_data:
         return
     # The reason why it wasn't measured says more than a step could.
     elif result.served is Served.NOT_MEASURED:
-        yield BlindSpot(workload, Blind.CALLERS, "callers")
+        yield BlindSpot(workload, BlindSpotKind.CALLERS, "callers")
     else:
         what = "its jobs" if result.worker else "clients"
-        yield BlindSpot(workload, Blind.CALLERS, what, Step.ADD_WITNESS.text())
+        yield BlindSpot(workload, BlindSpotKind.CALLERS, what, Step.ADD_WITNESS.text())
 
 
 def with_unchecked_data(coverage: Coverage, workload: str) -> Coverage:
     """Add data as the first blind spot. Only a witness sees whether a workload kept its data."""
-    data = BlindSpot(workload, Blind.DATA, "data", Step.ADD_DATA_WITNESS.text())
+    data = BlindSpot(workload, BlindSpotKind.DATA, "data", Step.ADD_DATA_WITNESS.text())
     return replace(coverage, blind_spots=(data, *coverage.blind_spots))
 
 
@@ -228,11 +230,11 @@ def with_balancer_spot(
     why: str | None = None,
 ) -> Coverage:
     """Add a load balancer that was not checked, in its place among the blind spots."""
-    spot = BlindSpot(workload, Blind.LOAD_BALANCER, what, step, why)
+    spot = BlindSpot(workload, BlindSpotKind.LOAD_BALANCER, what, step, why)
     spots = coverage.blind_spots
     # A load balancer can fail callers for minutes, and a request that is cut off fails only one.
     # So it goes before these lesser blind spots, or else last.
-    lesser = (Blind.IN_FLIGHT, Blind.PORTS)
+    lesser = (BlindSpotKind.IN_FLIGHT, BlindSpotKind.PORTS)
     index = next((index for index, other in enumerate(spots) if other.code in lesser), len(spots))
     return replace(coverage, blind_spots=(*spots[:index], spot, *spots[index:]))
 
@@ -245,12 +247,12 @@ def with_witness(
     # A witness vouches for data only if it counts lost writes, and for replicas only if it
     # reports that they have caught up.
     if keeps_data and witnessed.lost is None:
-        spots.append(BlindSpot(workload, Blind.DATA, "data", Step.ADD_READ_BACK.text()))
+        spots.append(BlindSpot(workload, BlindSpotKind.DATA, "data", Step.ADD_READ_BACK.text()))
     if keeps_data and not witnessed.checks_replicas:
-        spots.append(BlindSpot(workload, Blind.REPLICAS, "replicas", Step.ADD_SAFE.text()))
+        spots.append(BlindSpot(workload, BlindSpotKind.REPLICAS, "replicas", Step.ADD_SAFE.text()))
     elif keeps_data and witnessed.is_safe is False:
         step = Step.SEE_REPLICAS.text(workload=workload)
-        spots.append(BlindSpot(workload, Blind.REPLICAS, "replicas catching up", step))
+        spots.append(BlindSpot(workload, BlindSpotKind.REPLICAS, "replicas catching up", step))
     spots += coverage.blind_spots
     # Name the witness alone if chaosd's own check adds nothing to it.
     weak_for_data = (Basis.CONNECTIONS, Basis.FAILOVER, Basis.READINESS) if keeps_data else ()

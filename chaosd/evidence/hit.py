@@ -16,7 +16,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.base import Check
-from chaosd.evidence.coverage import Blind, BlindSpot, Coverage
+from chaosd.evidence.coverage import BlindSpot, BlindSpotKind, Coverage
 from chaosd.evidence.steps import Step
 from chaosd.k8s.default_container import DEFAULT_CONTAINER
 from chaosd.ledger.failure_kind import Extent
@@ -119,8 +119,8 @@ def with_untested_application(coverage: Coverage, main: Check) -> Coverage:
     else:
         return coverage
     # This blind spot comes first, and replaces any other about callers.
-    others = (spot for spot in coverage.blind_spots if spot.code is not Blind.CALLERS)
-    spot = BlindSpot(main.workload, Blind.CALLERS, what, step)
+    others = (spot for spot in coverage.blind_spots if spot.code is not BlindSpotKind.CALLERS)
+    spot = BlindSpot(main.workload, BlindSpotKind.CALLERS, what, step)
     return replace(coverage, blind_spots=(spot, *others))
 
 

@@ -20,7 +20,7 @@ from chaosd.evidence.checks.additional import AdditionalCheck, Effect
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.codes import WEAKNESSES, Onset
 from chaosd.evidence.measurement import Measurement
-from chaosd.evidence.witness import is_too_long
+from chaosd.evidence.witness import is_outage_too_long
 from chaosd.ledger.changes import Change
 from chaosd.ledger.shown import CheckCause, Served
 from chaosd.ledger.witnessed import Witnessed
@@ -55,7 +55,7 @@ def find_interference(
         return None
     # A change is dated to the last read without it, so a failure just before it can be excused.
     changed_at = min(change.after for change in changes)
-    cause = first_cause(changes)
+    cause = choose_first_cause(changes)
     # A failure is the workload's own if anything had passed its limit before the change.
     if measurement.served is Served.NO:
         is_own = any(_is_no_later(at, changed_at) for at in _find_failure_times(measurement))
@@ -76,7 +76,7 @@ def _is_no_later(at: float | None, latest: float) -> bool:
     return at is not None and at <= latest
 
 
-def first_cause(changes: Sequence[Change]) -> Change:
+def choose_first_cause(changes: Sequence[Change]) -> Change:
     """Choose which of several changes a result names as the cause."""
     # The pods that a rollout deletes can be seen a read before the rollout. So among the changes
     # that may have come first, prefer one of the whole workload to a deleted pod.
@@ -90,7 +90,7 @@ def first_cause(changes: Sequence[Change]) -> Change:
 def _find_failure_times(measurement: Measurement) -> Iterator[float | None]:
     """Yield when each check or witness that fails the workload passed its limit, or None."""
     main, witnessed = measurement.checks.main, measurement.witnessed
-    if witnessed and is_too_long(witnessed, main.kind):
+    if witnessed and is_outage_too_long(witnessed, main.kind):
         yield _beyond_tolerance_at(witnessed)
     # For a workload with data, the outage that its witness tolerates extends each check's limit,
     # and the witness may replace the main check altogether.
@@ -115,7 +115,7 @@ def _beyond_tolerance_at(witnessed: Witnessed) -> float | None:
     return None
 
 
-def doubtful_weaknesses(main: Check) -> frozenset[str]:
+def find_doubtful_weaknesses(main: Check) -> frozenset[str]:
     """Return the weakness codes that a change may have caused, though the result stands."""
     changes = main.shown.changes.get(main.workload)
     if not changes:

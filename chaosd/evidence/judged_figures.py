@@ -11,7 +11,7 @@ The corrections are for such cuts, and for the errors of real clients that a gat
 
 from msgspec.structs import replace
 
-from chaosd.evidence.checks.cut import with_effect
+from chaosd.evidence.checks.cut import doubt_ineffective_cut
 from chaosd.evidence.traffic_findings import (
     doubt_drained_checks,
     find_real_errors,
@@ -29,7 +29,9 @@ def judge_figures(kill: Kill) -> Shown:
     # That is only for the workloads on a drained node. The one that the kill was aimed at keeps
     # its own check, and gets a weakness for those errors below.
     if own_check := shown.checks.get(kill.workload):
-        checks[kill.workload] = with_effect(own_check, shown.cut) if shown.cut else own_check
+        checks[kill.workload] = (
+            doubt_ineffective_cut(own_check, shown.cut) if shown.cut else own_check
+        )
     real_errors = {}
     # Old records have `real_errors` in place of `traffic`.
     for workload in (*shown.real_errors, *shown.traffic):

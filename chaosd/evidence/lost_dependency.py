@@ -47,13 +47,13 @@ def find_lost_dependency(measurement: Measurement) -> str | None:
     harm_ended = max(filter(None, harm_ends), default=0.0)
     for dependency in _list_lost_dependencies(main):
         # A failure stands if it outlasted the dependency's outage, and the time to settle.
-        back = find_return(main.shown, dependency, main.outages.get(dependency))
+        back = find_serving_again_time(main.shown, dependency, main.outages.get(dependency))
         if back is None or harm_ended <= back + SETTLE_SECONDS:
             return dependency
     return None
 
 
-def find_return(shown: Shown, workload: str, recovered: float | None) -> float | None:
+def find_serving_again_time(shown: Shown, workload: str, recovered: float | None) -> float | None:
     """Return by when a workload served again after its node died; None if that wasn't seen.
 
     ``shown`` has the kill's figures. ``recovered`` is when the workload's pods were Ready again.

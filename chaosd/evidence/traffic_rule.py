@@ -40,7 +40,7 @@ from enum import Enum, auto
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.limits import EVICTION_LIMIT
+from chaosd.evidence.limits import EVICTION_LIMIT_SECONDS
 from chaosd.ledger.traffic import AFTER, JUST_BEFORE, TAIL, Counted, Requests, SourceCounts
 
 # For a kill that should cost no errors.
@@ -195,7 +195,7 @@ def _judge_without_allowance(counts: SourceCounts, pods: int) -> Reading:
     # hung until the gateway's timeout.
     short = _Excess.of(counts.soon or counts.after, usual_share, counts.bursts[0])
     long = _Excess.of(counts.after, usual_share, counts.bursts[1])
-    error_limit = rate_per_pod * EVICTION_LIMIT
+    error_limit = rate_per_pod * EVICTION_LIMIT_SECONDS
     for excess in (short, long):
         if excess.errors >= max(_MIN_EXCESS_ERRORS, error_limit) and excess.errors > excess.noise:
             return Reading(counts, Level.HARM)

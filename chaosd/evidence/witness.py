@@ -57,13 +57,13 @@ _FIX_STATELESS = (
 def check_witness(witnessed: Witnessed, kind: FailureKind) -> ServiceCheck:
     """Judge whether a workload served its witness, in the form that chaosd's own checks use."""
     # Harm stands, even if the witness fell silent or restarted afterwards.
-    if witnessed.lost or is_too_long(witnessed, kind):
+    if witnessed.lost or is_outage_too_long(witnessed, kind):
         return ServiceCheck(Served.NO)
     why = why_incomplete(witnessed)
     return ServiceCheck(Served.NOT_MEASURED, why=why) if why else ServiceCheck(Served.YES)
 
 
-def is_too_long(witnessed: Witnessed, kind: FailureKind) -> bool:
+def is_outage_too_long(witnessed: Witnessed, kind: FailureKind) -> bool:
     """Whether a witness's outage fails the workload in this kind of kill."""
     # Without any pod, or cut off from a dependency, even a sound workload is down for long.
     return witnessed.is_beyond_tolerance and not kind.excuses_any_outage
@@ -91,25 +91,25 @@ def describe_witness(witnessed: Witnessed, kind: FailureKind) -> str:
     why = why_incomplete(witnessed)
     if why is None:
         return f"had {_describe_figures(witnessed, kind)}"
-    if is_too_long(witnessed, kind):
+    if is_outage_too_long(witnessed, kind):
         return f"had {outage}"
     return f"outcome not measured: {why}" + (f"; it had {outage}" if witnessed.outage else "")
 
 
-def cost_to_witness(witnessed: Witnessed, kind: FailureKind) -> str:
+def describe_cost_to_witness(witnessed: Witnessed, kind: FailureKind) -> str:
     """Describe a witness's result in a clause, for a reader who may not know what a witness is."""
-    has_failed = is_too_long(witnessed, kind)
+    has_failed = is_outage_too_long(witnessed, kind)
     outage, writes = describe_outage(witnessed, kind), describe_writes(witnessed)
     if witnessed.lost:
         # Beside lost data, the tolerance is worth naming only if the outage exceeded it too.
-        outage = outage if has_failed else outage_of(witnessed)
+        outage = outage if has_failed else name_outage(witnessed)
         return f"it lost data ({writes}). Its {_WITNESS} made those writes, and saw {outage}"
     why = why_incomplete(witnessed)
     if why is None:
         return f"its {_WITNESS} saw {_describe_figures(witnessed, kind)}"
     if has_failed:
         return f"its {_WITNESS} saw {outage}"
-    seen = f". The witness saw {outage_of(witnessed)}" if witnessed.outage else ""
+    seen = f". The witness saw {name_outage(witnessed)}" if witnessed.outage else ""
     return f"outcome not measured: {why.replace('witness', _WITNESS, 1)}{seen}"
 
 
@@ -135,7 +135,7 @@ def describe_writes(witnessed: Witnessed) -> str:
     return f"{witnessed.lost:,} of {several(witnessed.ok, 'acknowledged test write')} lost"
 
 
-def outage_of(witnessed: Witnessed) -> str:
+def name_outage(witnessed: Witnessed) -> str:
     """Name the outage that a witness saw, such as "an outage of 12 s"."""
     # If chaosd didn't see the end, the figure is only a lower bound.
     is_open = witnessed.is_down or witnessed.fault is not None or not witnessed.is_final
@@ -147,9 +147,9 @@ def outage_of(witnessed: Witnessed) -> str:
 def describe_outage(witnessed: Witnessed, kind: FailureKind) -> str:
     """Describe the outage that a witness saw, with its tolerance if that applies."""
     if not witnessed.outage or kind.excuses_any_outage:
-        return outage_of(witnessed)
+        return name_outage(witnessed)
     cause = ", mostly while the old pod was stopping" if _is_slow_to_stop(witnessed) else ""
-    return f"{outage_of(witnessed)} (the limit is {witnessed.tolerance:g} s){cause}"
+    return f"{name_outage(witnessed)} (the limit is {witnessed.tolerance:g} s){cause}"
 
 
 def _is_slow_to_stop(witnessed: Witnessed) -> bool:
@@ -165,7 +165,7 @@ def witness_weaknesses(
         # The witness may report that writes are acknowledged before a replica has them.
         fix = _FIX_ASYNCHRONOUS if witnessed.synchronous is False else _FIX_LOSS
         yield Weakness(LOSES_DATA, f"it lost data ({describe_writes(witnessed)})", fix)
-    if witnessed and is_too_long(witnessed, kind):
+    if witnessed and is_outage_too_long(witnessed, kind):
         fix = _FIX_SHUTDOWN if _is_slow_to_stop(witnessed) else _FIX_OUTAGE
         if not keeps_data and kind.extent is not Extent.LEADER:  # nothing has to fail over
             fix = _FIX_STATELESS

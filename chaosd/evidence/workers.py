@@ -43,7 +43,7 @@ def describe_exit(worker: Worker) -> str:
     return f"exited with code {worker.exit_code}"
 
 
-def describe_sign(check: ServiceCheck) -> str | None:
+def explain_why_worker(check: ServiceCheck) -> str | None:
     """Say why a workload counts as a worker; None for a server, or if it only lacks a Service."""
     if check.worker is None:
         return None

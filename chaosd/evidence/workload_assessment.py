@@ -30,9 +30,9 @@ from chaosd.evidence.codes import (
     facts_of_weakness,
 )
 from chaosd.evidence.coverage import Coverage
-from chaosd.evidence.fixes.patches import for_kind_of
+from chaosd.evidence.fixes.patches import with_custom_resource_note
 from chaosd.evidence.hit import Aim, aim_of
-from chaosd.evidence.interference import doubtful_weaknesses
+from chaosd.evidence.interference import find_doubtful_weaknesses
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outages import explain_outage, explain_sudden_outage
 from chaosd.evidence.outcome import Outcome
@@ -164,7 +164,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     def stored_weaknesses(self) -> tuple[Weakness, ...]:
         """The weaknesses in the kill's record that count. A kill that passed can have them too."""
         # Somebody else's rollout or scale-down may have caused these.
-        ignored = doubtful_weaknesses(self.checks.main)
+        ignored = find_doubtful_weaknesses(self.checks.main)
         # Where the witness decides, a Service without endpoints is only reported.
         if not self.measurement.is_check_judged:
             ignored |= {NO_READY_ENDPOINT}
@@ -172,7 +172,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         for stored in self.shown.weaknesses:
             if stored.code in ignored:
                 continue
-            weakness = for_kind_of(stored, self.workload)
+            weakness = with_custom_resource_note(stored, self.workload)
             # Errors in real traffic may be chance until they fail a kill, so say that.
             if not self.failed and facts_of_weakness(weakness.code).needs_repeat:
                 weakness = with_doubt(weakness, self.shown.traffic.get(self.workload))

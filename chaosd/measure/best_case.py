@@ -26,7 +26,7 @@ from chaosd.measure.callers.conduct import Identity, Terms, judge_callers
 from chaosd.measure.callers.ports import Ports, describe_ports
 from chaosd.measure.callers.summary import HOST_NETWORK, Peer, Summary
 from chaosd.measure.cut.requests import choose_request, lacks_http
-from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze
+from chaosd.measure.freeze.check import FrozenContainer, Hold, evaluate_freeze
 from chaosd.measure.front_door.foresight import read_best_door
 from chaosd.measure.service.barrier import Barrier
 from chaosd.measure.service.check import KillTimes, Observed, check_service, with_ports
@@ -134,7 +134,9 @@ def _predict_freeze(
     seconds = policy.hold.total_seconds()
     end = BASELINE + seconds
     hold = Hold(BASELINE, end, end, policy.tolerance.total_seconds())
-    frozen = Frozen(Container(serving.container), serving, destination.route, subject.replicas)
+    frozen = FrozenContainer(
+        Container(serving.container), serving, destination.route, subject.replicas
+    )
     check, shown = evaluate_freeze(frozen, hold, _invent_flawless_samples(destination, seconds))
     shown = replace(shown, callers=_predict_callers(pod, describe_ports(pod, serving), hold))
     return replace(shown, checks={str(subject.workload): with_ports(check, serving)})

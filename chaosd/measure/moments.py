@@ -18,9 +18,9 @@ from chaosd.measure.freeze.check import Hold, start_at_first_failure
 from chaosd.measure.service.check import (
     MIN_FAILURES,
     Observed,
-    controlled_failures,
+    find_longest_outage,
     find_over_limit,
-    longest_outage,
+    list_controlled_failures,
 )
 from chaosd.measure.shutdown.check import Sample, Timeline
 
@@ -48,7 +48,7 @@ def service_moments(
     if check.served is Served.NO:
         at = _find_over_freeze_limit(observed, hold) if hold else find_over_limit(observed)
         moments = replace(moments, over_limit=None if at is None else _since(began, at))
-    if outage := longest_outage(observed):
+    if outage := find_longest_outage(observed):
         start, seconds = outage
         moments = replace(moments, outage=(_since(began, start), _since(began, start + seconds)))
     return moments
@@ -58,7 +58,7 @@ def _find_over_freeze_limit(observed: Observed, hold: Hold) -> float | None:
     """Return when enough tries had failed after a freeze's limit, or enough reads had no pod."""
     reads_without_pod = [snapshot.at for snapshot in observed.snapshots if not snapshot.serving]
     reached_at = []
-    for times in (controlled_failures(observed), reads_without_pod):
+    for times in (list_controlled_failures(observed), reads_without_pod):
         late = [at for at in times if at > hold.limit]
         if len(late) >= MIN_FAILURES:
             reached_at.append(late[MIN_FAILURES - 1])
@@ -125,7 +125,7 @@ def _list_counted_failures(
     counts_all = check.served is Served.NO or check.failed == len(failed)
     # Otherwise, only the failures count during which chaosd could reach the API server and
     # untouched pods.
-    return failed if counts_all else controlled_failures(observed)
+    return failed if counts_all else list_controlled_failures(observed)
 
 
 def group_failures(times: Sequence[float]) -> tuple[Burst, ...]:

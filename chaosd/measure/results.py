@@ -18,7 +18,7 @@ from chaosd.evidence.codes import (
 )
 from chaosd.ledger.shown import Served, ServiceCheck, Shown
 from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import drops_connections
+from chaosd.measure.shutdown.check import describe_dropped_connections
 from chaosd.text import several
 
 
@@ -102,6 +102,6 @@ def with_lost_tries(shown: Shown, serving: Serving, lost: int) -> Shown:
     if is_explained or serving.has_pre_stop:
         return replace(shown, passed=passed)
     seen = f"{several(lost, 'try', 'tries')} of Service {serving.service} failed as a pod stopped"
-    weaknesses = (*shown.weaknesses, drops_connections(serving, seen))
+    weaknesses = (*shown.weaknesses, describe_dropped_connections(serving, seen))
     unknown = {code: why for code, why in shown.unknown.items() if code != DROPS_CONNECTIONS}
     return replace(shown, weaknesses=weaknesses, passed=passed, unknown=unknown)

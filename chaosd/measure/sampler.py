@@ -33,7 +33,7 @@ from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.sampling import Sampling
 from chaosd.ledger.shown import Moments, Shown
 from chaosd.measure.changes import ChangeWatch
-from chaosd.measure.client.dial import TIMEOUT, Start
+from chaosd.measure.client.dial import TRY_TIMEOUT, StartThread
 from chaosd.measure.cut.sampler import CutSampler
 from chaosd.measure.dead_node.sampler import DeadNodeSampler
 from chaosd.measure.freeze.sampler import FreezeSampler
@@ -64,7 +64,7 @@ _MAX_WAIT_FOR_INTENT = MAX_LATE.total_seconds()
 class Sampler(Protocol):
     """Takes and evaluates the samples of one kill. Its methods are listed in the order of use."""
 
-    def begin(self, start: Start, due: float) -> None:
+    def begin(self, start: StartThread, due: float) -> None:
         """Read what the check needs, and begin its traffic. The kill is ``due`` on the boot clock.
 
         Raises Unanswered if it can't begin because a read got no answer.
@@ -147,7 +147,7 @@ class KillMeter:
         self,
         process: Process,
         api: Api,
-        start: Start,
+        start: StartThread,
         own_pod: str = "",
         samplers: Samplers = SAMPLERS,
         *,
@@ -175,7 +175,7 @@ class KillMeter:
         clock = self._api.clock
         baseline = _Baseline(seconds, clock.boot() + seconds)
         self._start_sampler(plan, baseline)
-        first_try = TIMEOUT if plan.needs_good_baseline else 0.0
+        first_try = TRY_TIMEOUT if plan.needs_good_baseline else 0.0
         longest = clock.real(max(seconds + extra_baseline_seconds(plan), longest_baseline(plan)))
         # The thread usually ends the wait. The timeout keeps a stuck one from holding up the kill.
         baseline.wait(longest + POD_TIMEOUT + first_try + longest_wait(plan, clock))

@@ -8,7 +8,7 @@ kill, and less often the longer ago it was.
 from datetime import datetime
 
 from chaosd.api_client.clock import ServerClock
-from chaosd.measure.client.dial import EVERY
+from chaosd.measure.client.dial import SECONDS_BETWEEN_TRIES
 from chaosd.measure.service.check import KillTimes
 
 _BACKOFF_SHARE = 0.01
@@ -24,4 +24,4 @@ def to_boot(clock: ServerClock, at: datetime) -> float:
 def pause_after(clock: ServerClock, kill: KillTimes | None) -> float:
     """Return the seconds to wait before the next sample. ``kill`` is None before the kill."""
     seconds_since_kill = clock.boot() - kill.known if kill else 0.0
-    return max(EVERY, seconds_since_kill * _BACKOFF_SHARE)
+    return max(SECONDS_BETWEEN_TRIES, seconds_since_kill * _BACKOFF_SHARE)

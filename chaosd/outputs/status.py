@@ -21,8 +21,8 @@ from chaosd.evidence.completeness import is_complete, may_outcome_change
 from chaosd.evidence.coverage import BlindSpot
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import CODES, KillResult, result_of_intent
-from chaosd.evidence.wording.account import Account, tell_intent, unchecked_data
-from chaosd.evidence.wording.overall import serving_of
+from chaosd.evidence.wording.account import Account, tell_intent, warn_of_unchecked_data
+from chaosd.evidence.wording.overall import sum_up_serving
 from chaosd.history.kinds import shortfall_of
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.admission import Conditions, admit
@@ -140,7 +140,7 @@ class KillView(Struct, frozen=True, rename="camel"):
         is_judged = intent.verdict in (Verdict.RECOVERED, Verdict.NOT_RECOVERED)
         assessment = assess_intent(intent)
         if (is_judged or assessment.losses) and not (intent.dry_run or intent.is_abridged):
-            served, serving = serving_of(intent)
+            served, serving = sum_up_serving(intent)
         detail = shortfall_of(intent) or intent.detail
         is_measuring = bool(now and may_outcome_change(intent, now))
         kill_result = result_of_intent(intent, assessment, is_measuring=is_measuring)
@@ -187,7 +187,7 @@ class KillView(Struct, frozen=True, rename="camel"):
 
         A table adds it to the cost, since it has no room for the next step.
         """
-        return unchecked_data(self.outcome, self.blind_spots)
+        return warn_of_unchecked_data(self.outcome, self.blind_spots)
 
     @property
     def fault(self) -> str | None:

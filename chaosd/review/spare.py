@@ -16,7 +16,7 @@ from chaosd.actions import facts_of
 from chaosd.calls import CallFailed
 from chaosd.config.model import BudgetMode, Policy, TargetKind
 from chaosd.evidence.codes import FixPlace
-from chaosd.evidence.selection.caller_retests import CallerRetests, Retest
+from chaosd.evidence.selection.caller_retests import CallerRetest, CallerRetests
 from chaosd.evidence.selection.failure import Failure
 from chaosd.evidence.selection.falls import Fall, FallsByVictim
 from chaosd.evidence.selection.known_failures import Failures, KnownFailures
@@ -32,9 +32,9 @@ from chaosd.victims.target import Scope, Target
 _EXTENTS_OF_A_TAKE = (Extent.ONE, Extent.SEVERAL, Extent.ALL)
 _ROLLING_OUT = (Code.ROLLOUT, Code.STATUS_STALE)
 _CALLER_ADVICE = {
-    Retest.NEEDS_RELEASE: "Roll out a fix of the caller, or run",
-    Retest.RELEASE_UNKNOWN: "Fix the caller, then run",
-    Retest.USED_UP: "Its retest has confirmed no fix. For another, run",
+    CallerRetest.NEEDS_RELEASE: "Roll out a fix of the caller, or run",
+    CallerRetest.RELEASE_UNKNOWN: "Fix the caller, then run",
+    CallerRetest.USED_UP: "Its retest has confirmed no fix. For another, run",
 }
 
 
@@ -112,9 +112,9 @@ class Sparing(Struct, frozen=True):
     def _advise_on_caller(self, pod_target: Target, scope: Scope, caller: str) -> str | None:
         """Say how a stuck caller gets a retest; None if one is due."""
         retest = self.callers.retest(caller)
-        if retest is Retest.GRANTED:
+        if retest is CallerRetest.GRANTED:
             return None
-        if retest is Retest.NEEDS_RELEASE:
+        if retest is CallerRetest.NEEDS_RELEASE:
             if caller not in self._releases:
                 self._releases[caller] = _read_release(pod_target, scope, caller)
             if self.callers.is_new_release(caller, self._releases[caller]):

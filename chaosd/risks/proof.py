@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import structs
 
-from chaosd.evidence.fleet.tally import tallies
+from chaosd.evidence.fleet.tally import count_by_kind
 from chaosd.evidence.wording.measurement import describe_failure
 from chaosd.evidence.workload_assessment import WorkloadAssessment, since_last_change
 from chaosd.findings import Finding
@@ -36,7 +36,7 @@ def with_proof(
 
 def _proof(assessments: Sequence[WorkloadAssessment], revision: Revision, zone: str) -> str | None:
     counted = since_last_change(assessments, revision)
-    counts = [tally.summary for tally in tallies(counted, revision.release)]
+    counts = [tally.summary for tally in count_by_kind(counted, revision.release)]
     if not counts:
         was_tested = any(assessment.outcome.is_conclusive for assessment in assessments)
         return "not tested since it changed" if was_tested else None

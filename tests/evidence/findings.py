@@ -3,12 +3,12 @@
 from chaosd.evidence.fleet.judgement import Profile, Running, judge_workloads
 from chaosd.ledger.shown import Shown
 from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import drops_connections
+from chaosd.measure.shutdown.check import describe_dropped_connections
 from tests.evidence.kills import KEPT, NOW, OLD, WEB, kill
 
 
 def drops(container="app", grace=30):
-    return drops_connections(Serving(container=container, grace=grace), "it stopped")
+    return describe_dropped_connections(Serving(container=container, grace=grace), "it stopped")
 
 
 def showed(days, *weaknesses, check=KEPT, passed=(), workload=WEB, witnessed=None, **more):

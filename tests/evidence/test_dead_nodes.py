@@ -11,7 +11,7 @@ from chaosd.evidence.fleet.causes import group_by_cause
 from chaosd.evidence.fleet.judgement import Running, judge_workloads
 from chaosd.evidence.steps import Step
 from chaosd.evidence.wording.account import tell_intent
-from chaosd.evidence.wording.overall import serving_of
+from chaosd.evidence.wording.overall import sum_up_serving
 from chaosd.history.records import Kill, Piece
 from chaosd.history.shorten import ever_shorter
 from chaosd.ledger.ledger import UNKNOWN, StepAction
@@ -149,10 +149,10 @@ def test_a_witnesses_outage_that_outlasted_dns_stands_although_its_time_is_unkno
 
 
 def test_the_status_blames_no_workload_that_the_result_excuses():
-    served, text = serving_of(with_outage(LATE, FRONT))
+    served, text = sum_up_serving(with_outage(LATE, FRONT))
     assert served is Served.NOT_MEASURED
     assert "did not keep serving" not in text
-    assert serving_of(without_dns(LATE))[1].startswith(DNS)
+    assert sum_up_serving(without_dns(LATE))[1].startswith(DNS)
 
 
 def test_no_neighbor_excuses_a_worker_that_lost_all_its_pods():

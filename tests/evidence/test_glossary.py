@@ -7,7 +7,7 @@ import pytest
 
 from chaosd.cli.verdict import judge_answer
 from chaosd.evidence.assessment import Caveat
-from chaosd.evidence.coverage import Blind
+from chaosd.evidence.coverage import BlindSpotKind
 from chaosd.evidence.fleet.progress import ServiceStatus
 from chaosd.evidence.result import CODES, KillResult
 from chaosd.evidence.wording.account import WORDS, tell_intent
@@ -48,7 +48,7 @@ def test_every_caveat_is_explained() -> None:
 
 def test_every_blind_spot_is_explained() -> None:
     rows = rows_of("result-reference.md", "| Not checked | `code` |")
-    assert {code for row in rows for code in codes_in(row[1])} == set(Blind)
+    assert {code for row in rows for code in codes_in(row[1])} == set(BlindSpotKind)
 
 
 def test_every_result_has_its_documented_codes() -> None:

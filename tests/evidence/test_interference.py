@@ -9,7 +9,7 @@ from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.evidence.wording.conclusion import conclude
-from chaosd.evidence.wording.overall import serving_of
+from chaosd.evidence.wording.overall import sum_up_serving
 from chaosd.history.records import Piece
 from chaosd.history.shorten import ever_shorter
 from chaosd.ledger.changes import Change, ChangeKind
@@ -81,7 +81,7 @@ def test_a_failure_after_a_change_blames_nobody(intent: Intent, limit: float) ->
     assert not assessed.is_decided
     assert not assessed.has_withstood
     assert not judgement_of(record_of(intent)).weaknesses
-    assert serving_of(intent)[0] is Served.NOT_MEASURED
+    assert sum_up_serving(intent)[0] is Served.NOT_MEASURED
     texts = texts_of(intent)
     for output in ("pipeline", "event", "page", "history"):
         assert "A rollout began within" in texts[output]
@@ -103,7 +103,7 @@ def test_an_outage_that_blames_nobody_is_still_reported(name: str, figures: str)
     texts = texts_of(intent)
     for output in ("pipeline", "event", "page", "history"):
         assert f"During the test, {figures}" in html.unescape(texts[output])
-    assert figures in serving_of(intent)[1]
+    assert figures in sum_up_serving(intent)[1]
 
 
 def test_an_outage_is_reported_if_the_recovery_could_not_be_judged() -> None:

@@ -18,7 +18,7 @@ from chaosd.measure.shutdown.check import (
     EndpointSnapshot,
     Sample,
     Timeline,
-    drops_connections,
+    describe_dropped_connections,
     evaluate_shutdown,
 )
 from chaosd.measure.shutdown.ending import PodExit, evaluate_ending
@@ -91,7 +91,7 @@ def advise(spec: Json, random: Random) -> Iterator[tuple[str, str]]:
     killed = {"name": server.name, "state": {"terminated": {"exitCode": 137}}}
     ending = PodExit(serving.grace, serving.grace + 1, (msgspec.convert(killed, ContainerStatus),))
     weaknesses = (
-        drops_connections(serving, "it stopped"),
+        describe_dropped_connections(serving, "it stopped"),
         *evaluate_shutdown(serving, _LATE_START, 1, request=request).weaknesses,
         *evaluate_ending(pod, serving.grace, ending).weaknesses,
     )

@@ -23,14 +23,14 @@ from chaosd.measure.service.routes import Request
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.service.templates import read_patchable
 from chaosd.measure.shutdown.advice import fit_advice
-from chaosd.measure.shutdown.check import drops_connections
+from chaosd.measure.shutdown.check import describe_dropped_connections
 from chaosd.measure.shutdown.readiness import delay_readiness
 from tests.measure.kills import EVICT, PROBED, Kills, web
 from tests.measure.pods import META, pod
 from tests.support.scenes.scene import Scene, configured, policy
 
 WEB = Serving("web", 8080, "main")
-DROPS = drops_connections(WEB, "it stopped")
+DROPS = describe_dropped_connections(WEB, "it stopped")
 EARLY = Weakness(READY_TOO_EARLY, "it was early")
 ORDERS = Request("/orders", "web.shop.svc")
 PROBE = {"httpGet": {"path": "/ready", "port": 9090}}

@@ -8,7 +8,7 @@ import pytest
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.ledger.shown import Method
-from chaosd.measure.client.dial import TIMEOUT, Dialer
+from chaosd.measure.client.dial import TRY_TIMEOUT, Dialer
 from chaosd.measure.service.baseline import NoisyBaseline, time_slowest_answer
 from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.shutdown.check import Sample
@@ -41,7 +41,7 @@ def test_a_slow_tail_gets_a_longer_timeout_and_is_then_no_failure(pause):
         )
         baseline.end()
         dialer.stop()
-    assert dialer.timeout > SLOW > TIMEOUT
+    assert dialer.timeout > SLOW > TRY_TIMEOUT
     assert baseline.has_failures
     assert all(tried.is_served for tried in baseline.tries)
 

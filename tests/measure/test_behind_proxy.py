@@ -17,9 +17,9 @@ from chaosd.measure.client.first_request import settle_route
 from chaosd.measure.service.check import KillTimes, Observed, check_service
 from chaosd.measure.service.reach import with_reach_in_crash, with_reach_in_freeze
 from chaosd.measure.service.readiness_path import Senders
-from chaosd.measure.service.routes import HEALTH_CALL, Request, route_of
+from chaosd.measure.service.routes import HEALTH_CALL, Request, choose_route
 from chaosd.measure.service.services import Service, ServiceSlice
-from chaosd.measure.service.serving import serving
+from chaosd.measure.service.serving import choose_serving
 from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
 from chaosd.sandbox.pods import LISTEN_AFTER
 from chaosd.sandbox.scenarios import HTTP
@@ -55,8 +55,10 @@ def routed(*containers, requests=True, **owner):
     endpoints = [{"targetRef": {"uid": uid}} for uid in "12"]
     part = {"metadata": metadata, "endpoints": endpoints, "ports": ports}
     subject = Subject(WorkloadKey.parse(WEB), "web-1", 2, requests=requests, **owner)
-    served = serving(pod_of(*containers), [msgspec.convert(part, ServiceSlice)], [service], subject)
-    return served, route_of(subject, served, service, [], [])
+    served = choose_serving(
+        pod_of(*containers), [msgspec.convert(part, ServiceSlice)], [service], subject
+    )
+    return served, choose_route(subject, served, service, [], [])
 
 
 def tries(start=0.0, end=0.0, **answer):

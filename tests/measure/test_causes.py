@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from chaosd.ledger.bounds import bound_shown
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck, Shown
-from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze
+from chaosd.measure.freeze.check import FrozenContainer, Hold, evaluate_freeze
 from chaosd.measure.results import with_grace
 from chaosd.measure.service.check import KillTimes, Observed, check_service
 from chaosd.measure.service.containers import Container
@@ -50,7 +50,7 @@ def test_evictions_and_freezes_store_the_cause(
 ) -> None:
     observed = answered(status)
     assert check_service(WEB, route, observed, 3).cause is cause
-    frozen = Frozen(Container("sidecar"), WEB, route, 3, is_serving=False)
+    frozen = FrozenContainer(Container("sidecar"), WEB, route, 3, is_serving=False)
     assert evaluate_freeze(frozen, Hold(0, 60, 60, 30), observed)[0].cause is cause
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.evidence.assessment import assess_intent
-from chaosd.evidence.interference import first_cause
+from chaosd.evidence.interference import choose_first_cause
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.k8s.meta import WorkloadKey
@@ -85,7 +85,7 @@ def test_changes_of_the_workload(
 def test_a_rollout_that_shows_late_is_dated_by_its_edit() -> None:
     stopping, released_at_last = (Consent(workload=released(number, 5)) for number in (1, 2))
     changes = noted(stopping, stopping, released_at_last, before=released(1))
-    assert first_cause(changes) == Change(ChangeKind.ROLLOUT, 0, 5.5)
+    assert choose_first_cause(changes) == Change(ChangeKind.ROLLOUT, 0, 5.5)
 
 
 def test_only_a_deletion_by_somebody_else_counts() -> None:

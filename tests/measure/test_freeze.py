@@ -10,10 +10,10 @@ from msgspec.structs import replace
 from chaosd.evidence.codes import STAYS_IN_SERVICE
 from chaosd.ledger.proxied import Proxied, Reach
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown
-from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze
+from chaosd.measure.freeze.check import FrozenContainer, Hold, evaluate_freeze
 from chaosd.measure.freeze.readiness import promised_seconds, suggest_probe
 from chaosd.measure.service.check import KillTimes, Observed
-from chaosd.measure.service.containers import Container, HealthCheck
+from chaosd.measure.service.containers import Container, ContainerProbe
 from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.service.shape import Shape
@@ -51,7 +51,9 @@ def observe(leaves: float, held: float = 60, replicas: int = 3) -> Observed:
 def judge(
     observed: Observed, held: float = 60, hold: Hold | None = None, **changes: Any
 ) -> tuple[ServiceCheck, Shown]:
-    frozen = Frozen(container(readinessProbe=HTTP), Serving("web", 8080, "main"), BY_PATH, 3)
+    frozen = FrozenContainer(
+        container(readinessProbe=HTTP), Serving("web", 8080, "main"), BY_PATH, 3
+    )
     return evaluate_freeze(replace(frozen, **changes), hold or Hold(0, held, held, 30), observed)
 
 
@@ -234,7 +236,7 @@ def test_a_suggested_probe_uses_only_a_path_that_is_known_to_work(
     (patch,) = yaml.safe_load(remedy)["spec"]["template"]["spec"]["containers"]
     merged = fields.get("readinessProbe", {}) | patch["readinessProbe"]
     assert {key: value for key, value in merged.items() if isinstance(value, dict)} == handler
-    probe = msgspec.convert(merged, HealthCheck)
+    probe = msgspec.convert(merged, ContainerProbe)
     assert (promised_seconds(probe) or NEVER) <= 20
     assert probe.timeout_seconds >= (before.readiness_probe or probe).timeout_seconds
 

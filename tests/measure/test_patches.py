@@ -6,7 +6,12 @@ from random import Random
 import pytest
 import yaml
 
-from chaosd.evidence.fixes.patches import common_remedy, for_kind_of, is_patch, patch_settings
+from chaosd.evidence.fixes.patches import (
+    common_remedy,
+    is_patch,
+    patch_settings,
+    with_custom_resource_note,
+)
 from chaosd.history.old_records import upgrade_shown
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.measure.service.containers import Patchable
@@ -113,5 +118,5 @@ def test_an_old_fix_says_what_it_costs(old):
 
 
 def test_a_rollout_is_not_to_be_patched_with_kubectl():
-    weakness = for_kind_of(Weakness("", "", sleep_for("app")), "shop/Rollout/web")
+    weakness = with_custom_resource_note(Weakness("", "", sleep_for("app")), "shop/Rollout/web")
     assert "# Edit the pod template by hand" in weakness.remedy

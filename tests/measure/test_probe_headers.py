@@ -2,7 +2,7 @@
 
 import pytest
 
-from chaosd.measure.service.containers import CheckedPort, Container, Header, ProbeHeaders
+from chaosd.measure.service.containers import Container, Header, ProbeHandler, ProbeHeaders
 from chaosd.measure.service.new_probe import repeat_request
 from chaosd.measure.service.routes import Request
 
@@ -18,7 +18,7 @@ from chaosd.measure.service.routes import Request
     ],
 )
 def test_only_two_headers_are_kept_and_only_valid_values(name, value, headers):
-    assert CheckedPort(http_headers=(Header(name, value),)).headers == headers
+    assert ProbeHandler(http_headers=(Header(name, value),)).headers == headers
 
 
 def test_a_suggested_probe_has_the_headers_that_the_request_needed():

@@ -16,9 +16,9 @@ from chaosd.k8s.pods import Pod
 from chaosd.kill.measurement_plan import Subject, allows_measuring, is_measured
 from chaosd.ledger.shown import CheckCause, Method
 from chaosd.measure.service.containers import Container, ContainerPort, ServingPod, ServingSpec
-from chaosd.measure.service.routes import Request, Route, route_of
+from chaosd.measure.service.routes import Request, Route, choose_route
 from chaosd.measure.service.services import Endpoint, Service, ServiceSlice
-from chaosd.measure.service.serving import serving
+from chaosd.measure.service.serving import choose_serving
 from tests.measure.pods import META, pod
 from tests.support.scenes.scene import policy
 from tests.support.tables import named_rows
@@ -53,7 +53,7 @@ def test_only_http_and_grpc_are_ever_connected_to(
     port: dict[str, str], container: dict[str, Any], found: int
 ) -> None:
     """Some databases lock out who connects without a word."""
-    assert serving(pod(**container), [behind(**port)]).port == found
+    assert choose_serving(pod(**container), [behind(**port)]).port == found
 
 
 @pytest.mark.parametrize("port", ["http", "postgres"])
@@ -61,7 +61,7 @@ def test_of_several_services_the_one_for_all_callers_counts(port: str) -> None:
     """Whatever their order."""
     own, usual = behind("web-1", "1", name=port), behind(name=port)
     for slices in permutations([own, behind("web-headless", name=port), usual]):
-        assert serving(pod(), slices).service == "web"
+        assert choose_serving(pod(), slices).service == "web"
 
 
 def test_the_slices_of_other_services_are_not_kept() -> None:
@@ -74,7 +74,7 @@ def test_the_slices_of_other_services_are_not_kept() -> None:
 
     tracemalloc.start()
     try:
-        assert serving(pod(), namespace()).service == "web"
+        assert choose_serving(pod(), namespace()).service == "web"
         assert tracemalloc.get_traced_memory()[1] < 2**20
     finally:
         tracemalloc.stop()
@@ -93,15 +93,15 @@ def test_finding_a_port_reads_each_port_of_the_pod_only_a_few_times() -> None:
     container = Container(name="main", ports=tuple(Counted(container_port=n) for n in numbers))
     many = replace(pod(), spec=ServingSpec(containers=(container,)))
     ports = (*(EndpointPort(f"tcp-{n}", n) for n in numbers), EndpointPort("http", 8080))
-    assert serving(many, [replace(behind(), ports=ports)]).port == 8080
+    assert choose_serving(many, [replace(behind(), ports=ports)]).port == 8080
     assert len(reads) < 10 * len(numbers)
 
 
 def test_a_service_with_two_address_families_counts_each_pod_once() -> None:
     dual = [replace(behind("dual", "12"), address_type=family) for family in ("IPv4", "IPv6")]
-    assert serving(pod(), [*dual, behind("web", "123")]).service == "web"
+    assert choose_serving(pod(), [*dual, behind("web", "123")]).service == "web"
     alone = [replace(behind("web", "1"), address_type=family) for family in ("IPv4", "IPv6")]
-    assert serving(pod(), alone).alone
+    assert choose_serving(pod(), alone).alone
 
 
 def test_a_sidecar_answers_in_the_place_of_its_pod() -> None:
@@ -110,7 +110,7 @@ def test_a_sidecar_answers_in_the_place_of_its_pod() -> None:
     item = msgspec.to_builtins(pod())
     item["spec"]["initContainers"] = [sidecar]
     meshed = msgspec.convert(item, ServingPod, strict=False)
-    assert "istio-proxy" in serving(meshed, [behind(name="http")]).blind
+    assert "istio-proxy" in choose_serving(meshed, [behind(name="http")]).blind
 
 
 @pytest.mark.parametrize(
@@ -127,12 +127,12 @@ def test_a_sidecar_answers_in_the_place_of_its_pod() -> None:
 def test_ready_means_serving_only_with_a_probe_that_calls_the_server(
     probes: dict[str, Any], why: str | None
 ) -> None:
-    unprobed = serving(pod(ports=[PORT], **probes), [behind(name="http")]).unprobed
+    unprobed = choose_serving(pod(ports=[PORT], **probes), [behind(name="http")]).unprobed
     assert unprobed is None if why is None else why in str(unprobed)
 
 
 def test_a_udp_port_is_not_connected_to() -> None:
-    assert serving(pod(), [behind(name="https", protocol="UDP")]).port == 0
+    assert choose_serving(pod(), [behind(name="https", protocol="UDP")]).port == 0
 
 
 NODE = {"target": TargetKind.NODE}
@@ -192,9 +192,11 @@ def route(
     subject = Subject(WorkloadKey("shop", "Deployment", "web"), "web-1", **asked)
     own = pod(**container)
     containers = (*own.own_containers, Container(sidecar))
-    served = serving(replace(own, spec=ServingSpec(containers=containers)), [behind(name=port)])
+    served = choose_serving(
+        replace(own, spec=ServingSpec(containers=containers)), [behind(name=port)]
+    )
     endpoints = [msgspec.convert(endpoint, Endpoint)]
-    return route_of(subject, served, msgspec.convert(item, Service), endpoints, OWN)
+    return choose_route(subject, served, msgspec.convert(item, Service), endpoints, OWN)
 
 
 def test_by_default_it_only_connects_to_the_port_of_the_service() -> None:

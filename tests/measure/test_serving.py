@@ -13,7 +13,7 @@ from chaosd.ledger.shown import MAX_UNCHECKED, Served
 from chaosd.measure.service.check import KillTimes, Observed, check_service
 from chaosd.measure.service.routes import Route
 from chaosd.measure.service.services import Endpoint, Service, ServiceSlice
-from chaosd.measure.service.serving import Serving, serving
+from chaosd.measure.service.serving import Serving, choose_serving
 from tests.measure.pods import META, pod
 
 type Exposed = tuple[Service, ServiceSlice]
@@ -47,7 +47,9 @@ def chosen(*services: Exposed, is_readable: bool = True, **owner: Any) -> Servin
     """The choice for the first of three pods, which is the same in any order."""
     subject = Subject(WorkloadKey("shop", "StatefulSet", "web"), "web-1", replicas=3, **owner)
     (served,) = {
-        serving(pod(), [part for _, part in order], [s for s, _ in order if is_readable], subject)
+        choose_serving(
+            pod(), [part for _, part in order], [s for s, _ in order if is_readable], subject
+        )
         for order in permutations(services)
     }
     return served
@@ -84,7 +86,7 @@ def test_the_port_is_the_services_first_unless_its_owner_chose(
 def test_a_port_without_a_name_is_shown_by_the_services_number() -> None:
     service, part = exposed("web", "_")
     probed = pod(readinessProbe={"httpGet": {"port": 8080}})
-    assert serving(probed, [part], [service]).shown_port == "80"
+    assert choose_serving(probed, [part], [service]).shown_port == "80"
 
 
 def test_only_a_few_unchecked_ports_are_kept() -> None:
@@ -212,13 +214,13 @@ def test_choosing_another_service_does_not_hide_the_balancer() -> None:
     )
     labelled = replace(pod(), metadata=replace(pod().metadata, labels={"app": "web"}))
     subject = Subject(WorkloadKey("shop", "Deployment", "web"), "web-1", service="api:http")
-    assert serving(labelled, slices, services, subject).has_balancer
+    assert choose_serving(labelled, slices, services, subject).has_balancer
 
 
 def test_a_readiness_gate_shows_a_balancer_even_if_no_service_can_be_read() -> None:
     gate = Condition(type="target-health.elbv2.k8s.aws/k8s-shop-web", status="True")
     gated = replace(pod(), status=replace(pod().status, conditions=(gate,)))
-    assert serving(gated, [exposed("api", "http")[1]]).has_balancer
+    assert choose_serving(gated, [exposed("api", "http")[1]]).has_balancer
 
 
 @pytest.mark.parametrize("owner", [{}, {"service": "web:http"}, {"path": "/"}])

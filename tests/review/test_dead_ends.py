@@ -11,7 +11,7 @@ from chaosd.ledger.callers import Caller, Conduct, Protocol, RealCallers
 from chaosd.ledger.proxied import Alternative, HitContainer, HitRole, Proxied, Reach
 from chaosd.ledger.shown import CheckCause, FrozenPod, Method, Served, ServiceCheck, Shown
 from chaosd.measure.client.first_request import settle_route
-from chaosd.measure.service.check import KillTimes, Observed, check_service, odd_baseline
+from chaosd.measure.service.check import KillTimes, Observed, check_service, why_odd_baseline
 from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
@@ -153,7 +153,7 @@ def test_a_first_request_that_may_work_next_time_is_no_dead_end(answer, is_repea
 @pytest.mark.parametrize(("status", "is_repeated"), [(429, True), (404, False)])
 def test_a_later_rate_limit_is_no_dead_end(status, is_repeated):
     answer = Sample(-5, status=status)
-    why = odd_baseline([answer], Method.PROBE_PATH)
+    why = why_odd_baseline([answer], Method.PROBE_PATH)
     for can_connect in (True, False):
         route = TO_APPLICATION.without_request(why, can_connect=can_connect)
         assert is_crashed_again(route) is is_repeated
@@ -183,7 +183,7 @@ def test_an_error_in_three_kills_in_a_row_is_a_dead_end(between, is_repeated):
 
 def test_a_probe_that_always_fails_is_not_frozen_again_and_again():
     unavailable = ServiceCheck(method=Method.PROBE_PATH, tries=200).with_why(
-        *odd_baseline([Sample(-5, status=503)], Method.PROBE_PATH)
+        *why_odd_baseline([Sample(-5, status=503)], Method.PROBE_PATH)
     )
     scene, process = after_one("freeze", unavailable)
     for _ in range(2):

@@ -18,7 +18,7 @@ from chaosd.k8s.pods import ContainerState, ContainerStatus, Terminated
 from chaosd.kill.measurement_plan import BASELINE, MeasurementPlan
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import ServiceCheck, Shown
-from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze
+from chaosd.measure.freeze.check import FrozenContainer, Hold, evaluate_freeze
 from chaosd.measure.moments import service_moments
 from chaosd.measure.results import merge, with_check
 from chaosd.measure.service.check import KillTimes, Observed, check_service, with_ports
@@ -102,7 +102,9 @@ class _Script:
     def freeze(self, seconds: float) -> Shown:
         listed_until = seconds if STAYS_IN_SERVICE in self._weaknesses else _PROBE_NOTICES
         observed = _observe([(0, listed_until)], listed_until, end=seconds + 1)
-        frozen = Frozen(self._container, self._serving, self._route, self._subject.replicas)
+        frozen = FrozenContainer(
+            self._container, self._serving, self._route, self._subject.replicas
+        )
         check, shown = evaluate_freeze(frozen, Hold(0, seconds, seconds, _TOLERANCE), observed)
         return self._add_check(shown, check, observed)
 

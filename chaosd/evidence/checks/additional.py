@@ -17,7 +17,7 @@ from typing import ClassVar
 from msgspec import Struct
 
 from chaosd.evidence.checks.base import Check
-from chaosd.evidence.coverage import Blind, Coverage
+from chaosd.evidence.coverage import BlindSpotKind, Coverage
 from chaosd.ledger.shown import Method, Weakness
 from chaosd.ledger.witnessed import Witnessed
 
@@ -71,7 +71,7 @@ class AdditionalCheck(ABC):
 
     main: Check
 
-    covers: ClassVar[Blind | None] = None
+    covers: ClassVar[BlindSpotKind | None] = None
     """The *blind spot* of the main check (what that leaves untested) that this check tests."""
 
     @classmethod

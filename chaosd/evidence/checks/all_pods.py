@@ -13,7 +13,7 @@ from typing import override
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.base import BesideWitness, Check
-from chaosd.evidence.coverage import Basis, Coverage, unchecked_callers
+from chaosd.evidence.coverage import Basis, Coverage, find_unchecked_callers
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Served, ServiceCheck
 from chaosd.ledger.witnessed import Witnessed
@@ -47,5 +47,5 @@ class AllPodsCheck(Check):
     @override
     def coverage(self) -> Coverage:
         # Nothing but the recovery was judged, so what its clients got counts as untested.
-        spots = unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
+        spots = find_unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
         return Coverage(Basis.NOTHING, blind_spots=tuple(spots))

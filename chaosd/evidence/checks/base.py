@@ -26,7 +26,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import NOT_SERVED
-from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
+from chaosd.evidence.coverage import Basis, BlindSpot, BlindSpotKind, Coverage
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import CheckCause, Moments, Served, ServiceCheck, Shown, Weakness
@@ -146,7 +146,9 @@ class Check(ABC):
         """Say what the check counts for beside a witness that saw this."""
         # A witness is itself a caller, so callers no longer went untested.
         spots = self.coverage.blind_spots
-        return BesideWitness(tuple(spot for spot in spots if spot.code is not Blind.CALLERS))
+        return BesideWitness(
+            tuple(spot for spot in spots if spot.code is not BlindSpotKind.CALLERS)
+        )
 
     @classmethod
     def is_stored(cls, shown: Shown) -> bool:

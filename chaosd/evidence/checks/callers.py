@@ -31,7 +31,7 @@ from chaosd.evidence.caller_figures import describe_stay, name_caller
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.codes import CALLER_STAYS
-from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
+from chaosd.evidence.coverage import Basis, BlindSpot, BlindSpotKind, Coverage
 from chaosd.evidence.steps import Step
 from chaosd.ledger.callers import Caller, RealCallers
 from chaosd.ledger.proxied import Proxied
@@ -191,10 +191,12 @@ class CallersCheck(AdditionalCheck):
         effect = self.result.effect
         if effect is Effect.UNCHECKED or self.is_overruled:
             return coverage
-        spots = [spot for spot in coverage.blind_spots if spot.code is not Blind.OPEN_CHANNELS]
+        spots = [
+            spot for spot in coverage.blind_spots if spot.code is not BlindSpotKind.OPEN_CHANNELS
+        ]
         # A real caller failed the freeze, so the result rests on the sockets.
         if effect is Effect.FAILS:
-            left = tuple(spot for spot in spots if spot.code is not Blind.CALLERS)
+            left = tuple(spot for spot in spots if spot.code is not BlindSpotKind.CALLERS)
             return Coverage(Basis.SOCKETS, blind_spots=left)
         if effect is not Effect.PASSES and (spot := self._find_blind_spot()):
             spots.insert(0, spot)
@@ -213,7 +215,7 @@ class CallersCheck(AdditionalCheck):
                 remedy = Step.ADD_WITNESS
             step = remedy.text(caller=worst.workload or "all its callers")
             what = f"errors in {name_caller(worst, workload)}"
-            return BlindSpot(workload, Blind.OPEN_CHANNELS, what, step)
+            return BlindSpot(workload, BlindSpotKind.OPEN_CHANNELS, what, step)
         if not self.main.is_measured:
             return None
         record, pod = self.record, self.main.shown.freeze
@@ -225,4 +227,4 @@ class CallersCheck(AdditionalCheck):
         elif record.why and record.limit:  # the next summary may be no better
             step = (Step.ADD_GRPC_WITNESS if self._needs_real_caller else Step.ADD_WITNESS).text()
         what = "open gRPC channels" if self._needs_real_caller else "open connections"
-        return BlindSpot(workload, Blind.OPEN_CHANNELS, what, step)
+        return BlindSpot(workload, BlindSpotKind.OPEN_CHANNELS, what, step)

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.checks.base import BesideWitness, Check, not_measured
 from chaosd.evidence.codes import STAYS_BROKEN
-from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, basis_of_tries
+from chaosd.evidence.coverage import Basis, BlindSpot, BlindSpotKind, Coverage, basis_of_tries
 from chaosd.evidence.missing_check import explain_missing_check
 from chaosd.evidence.steps import Step, StepText
 from chaosd.ledger.cut_shown import CutOff
@@ -122,12 +122,12 @@ class CutCheck(Check):
         spots = []
         if self.basis is Basis.PROBE_PATH:
             step = Step.OTHER_PATH.text()
-            spots.append(BlindSpot(self.workload, Blind.REQUESTS, "error responses", step))
+            spots.append(BlindSpot(self.workload, BlindSpotKind.REQUESTS, "error responses", step))
         # A pod that never reconnects can stay Ready, and answer a path that needs nothing. Only
         # requests that suffered during the cut are known to need the dependency.
         if not (self.has_requests and pod and (pod.hung or pod.failed_fast)):
             step = self.step_to_path
-            spots.append(BlindSpot(self.workload, Blind.RECONNECTING, "reconnecting", step))
+            spots.append(BlindSpot(self.workload, BlindSpotKind.RECONNECTING, "reconnecting", step))
         return Coverage(self.basis, blind_spots=tuple(spots))
 
     @property
@@ -151,10 +151,10 @@ def check_cut(shown: Shown, workload: str) -> ServiceCheck:
     witnessed = shown.witnesses.get(workload)
     if witnessed and deadline is not None and check.served is not Served.NO:
         check = _with_witness(check, witnessed, deadline)
-    return with_effect(check, cut)
+    return doubt_ineffective_cut(check, cut)
 
 
-def with_effect(check: ServiceCheck, cut: CutOff) -> ServiceCheck:
+def doubt_ineffective_cut(check: ServiceCheck, cut: CutOff) -> ServiceCheck:
     """Turn a result into "not measured" unless the cut is known to have had enough effect."""
     # Such a result already says why no request was sent.
     if check.served is Served.NOT_MEASURED and check.cause:

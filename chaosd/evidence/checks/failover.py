@@ -24,7 +24,13 @@ from chaosd.evidence.checks.thaw import (
     was_saved_by_thaw,
 )
 from chaosd.evidence.codes import SLOW_FAILOVER
-from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, unchecked_callers
+from chaosd.evidence.coverage import (
+    Basis,
+    BlindSpot,
+    BlindSpotKind,
+    Coverage,
+    find_unchecked_callers,
+)
 from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.steps import Step, StepText
 from chaosd.ledger.ledger import Intent
@@ -33,7 +39,7 @@ from chaosd.ledger.witnessed import Witnessed
 
 _STORE_TIME = timedelta(seconds=45)
 """This long after the kill's deadline for recovery, the failover is stored."""
-SLACK = 5.0
+SLACK_SECONDS = 5.0
 """Seconds that are added to each limit. A candidate tries for a Lease only every few seconds."""
 
 
@@ -156,7 +162,7 @@ class FailoverCheck(Check):
         spots = []
         if self.has_same_leader:
             spots.append(self._build_spot_of_same_leader())
-        spots += unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
+        spots += find_unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
         return Coverage(self.basis, blind_spots=tuple(spots))
 
     def _list_spots_beside_witness(self) -> Iterator[BlindSpot]:
@@ -170,11 +176,11 @@ class FailoverCheck(Check):
         if self.has_same_leader:
             yield self._build_spot_of_same_leader()
         elif step := self.step_after_short_freeze:
-            yield BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
+            yield BlindSpot(self.workload, BlindSpotKind.FAILOVER, "the failover", step)
         elif self.result.served is Served.NOT_MEASURED:
             why = self.result.why
             step = Step.FIX_CAUSE.text(why=why) if why else Step.REPEAT.text()
-            yield BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
+            yield BlindSpot(self.workload, BlindSpotKind.FAILOVER, "the failover", step)
 
     def _build_spot_of_same_leader(self) -> BlindSpot:
         """Name the failover as untested, with the step that would force one."""
@@ -186,13 +192,13 @@ class FailoverCheck(Check):
             step = self._step_to_outlast_failover(failover)
         else:
             step = Step.OUTLAST_ELECTION.text()
-        return BlindSpot(self.workload, Blind.FAILOVER, "the failover", step)
+        return BlindSpot(self.workload, BlindSpotKind.FAILOVER, "the failover", step)
 
 
 def failover_limit(failover: Failover) -> float:
     """Return for how many seconds a workload may be without a leader."""
     # A leader that is only known by its labels has no Lease, so the policy's tolerance applies.
-    return (2 * failover.lease if failover.lease else failover.tolerance) + SLACK
+    return (2 * failover.lease if failover.lease else failover.tolerance) + SLACK_SECONDS
 
 
 def check_failover(failover: Failover | None) -> ServiceCheck:

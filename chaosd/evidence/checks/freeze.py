@@ -24,7 +24,7 @@ from chaosd.evidence.checks.thaw import (
     untested_hang,
     was_saved_by_thaw,
 )
-from chaosd.evidence.coverage import Blind, BlindSpot
+from chaosd.evidence.coverage import BlindSpot, BlindSpotKind
 from chaosd.evidence.steps import Step
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Method, Routing
@@ -73,7 +73,7 @@ class FreezeCheck(ServingCheck):
         blind_spots = list(self._list_doubts_about_witness())
         is_proof = not blind_spots
         for spot in usual.blind_spots:
-            if spot.code is not Blind.OPEN_CHANNELS:
+            if spot.code is not BlindSpotKind.OPEN_CHANNELS:
                 blind_spots.append(spot)
             # A witness with an outage has tested open channels. One without may have had its
             # channel to another pod.
@@ -86,10 +86,12 @@ class FreezeCheck(ServingCheck):
         """Yield a blind spot for each reason why the witness can't prove that it survived."""
         if self._may_witness_hide_failures:
             step = Step.NOTICE_HANG.text()
-            yield BlindSpot(self.workload, Blind.CALLERS, "all its callers", step)
+            yield BlindSpot(self.workload, BlindSpotKind.CALLERS, "all its callers", step)
         elif self._may_witness_be_elsewhere:
             why = "its Service is node-local, and its witness may run on another node"
-            yield BlindSpot(self.workload, Blind.CALLERS, "the callers on its node", why=why)
+            yield BlindSpot(
+                self.workload, BlindSpotKind.CALLERS, "the callers on its node", why=why
+            )
         if limit := self.unreached_limit:
             yield untested_hang(self.workload, step_to_outlast(limit))
 
@@ -121,5 +123,5 @@ class FreezeCheck(ServingCheck):
         # Each test request is a new connection, but a channel stays on the pod that it has.
         if self.result.grpc:
             step = Step.ADD_GRPC_WITNESS.text()
-            yield BlindSpot(self.workload, Blind.OPEN_CHANNELS, "open gRPC channels", step)
+            yield BlindSpot(self.workload, BlindSpotKind.OPEN_CHANNELS, "open gRPC channels", step)
         yield from super()._list_spots_of_tries()

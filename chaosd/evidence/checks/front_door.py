@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from chaosd.actions import CheckName, facts_of
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.base import Check
-from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage, with_balancer_spot
+from chaosd.evidence.coverage import Basis, BlindSpot, BlindSpotKind, Coverage, with_balancer_spot
 from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.steps import Step
 from chaosd.ledger.shown import DoorCause, DoorResult, Method, Served
@@ -45,7 +45,7 @@ _STEPS: dict[DoorCause | None, Step | None] = {
 """The step that gets a door checked, by why it wasn't. None: the owner can do nothing."""
 
 
-def max_gap(pods: int) -> float:
+def max_gap_seconds(pods: int) -> float:
     """Return how many seconds apart two failures may be, and still belong together.
 
     With more ``pods``, the victim gets a smaller share of the requests, so its failures are rarer.
@@ -60,7 +60,7 @@ class FrontDoorCheck(AdditionalCheck):
     pass there proves no more than the Service check does: nothing shows which backend answered.
     """
 
-    covers = Blind.LOAD_BALANCER
+    covers = BlindSpotKind.LOAD_BALANCER
 
     @classmethod
     @override
@@ -135,10 +135,14 @@ class FrontDoorCheck(AdditionalCheck):
         workload = self.main.workload
         # The result rests on a person's URL, and nothing ties that to the workload.
         if door.is_url and self.is_door_measured:
-            spots = [BlindSpot(workload, Blind.CALLERS, "that the URL leads to this workload")]
+            spots = [
+                BlindSpot(workload, BlindSpotKind.CALLERS, "that the URL leads to this workload")
+            ]
             if door.is_health_check:
                 step = Step.OTHER_URL.text()
-                spots.insert(0, BlindSpot(workload, Blind.REQUESTS, "error responses", step))
+                spots.insert(
+                    0, BlindSpot(workload, BlindSpotKind.REQUESTS, "error responses", step)
+                )
             return Coverage(Basis.URL, blind_spots=tuple(spots))
         if not self.is_door_measured:
             if remedy := _STEPS.get(door.cause, Step.FIX_CAUSE):

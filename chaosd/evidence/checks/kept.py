@@ -30,9 +30,13 @@ from chaosd.evidence.codes import (
     PROXY_KEEPS_CONNECTIONS,
     STOPS_BEFORE_PROXY,
 )
-from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
+from chaosd.evidence.coverage import Basis, BlindSpot, BlindSpotKind, Coverage
 from chaosd.evidence.figures import in_seconds
-from chaosd.evidence.limits import CRASH_LIMIT, EVICTION_LIMIT, STOP_LIMIT
+from chaosd.evidence.limits import (
+    CRASH_LIMIT_SECONDS,
+    EVICTION_LIMIT_SECONDS,
+    PROXY_STOP_LIMIT_SECONDS,
+)
 from chaosd.evidence.steps import Step
 from chaosd.ledger.shown import Burst, KeptConnection, Method, Weakness
 from chaosd.ledger.witnessed import Witnessed
@@ -112,9 +116,9 @@ class KeptConnectionCheck(AdditionalCheck):
     def limit(self) -> float:
         """For how many seconds the requests on the kept connection may fail."""
         # The application's own errors have the stricter limit of an eviction.
-        if self._server_errors and self._failing_seconds < EVICTION_LIMIT:
-            return EVICTION_LIMIT
-        return STOP_LIMIT if self._is_eviction else CRASH_LIMIT
+        if self._server_errors and self._failing_seconds < EVICTION_LIMIT_SECONDS:
+            return EVICTION_LIMIT_SECONDS
+        return PROXY_STOP_LIMIT_SECONDS if self._is_eviction else CRASH_LIMIT_SECONDS
 
     @property
     def is_beyond_limit(self) -> bool:
@@ -123,8 +127,8 @@ class KeptConnectionCheck(AdditionalCheck):
         if self.kept.has_hung:
             return True
         if self._is_eviction:
-            return self._failing_seconds > STOP_LIMIT
-        return self._failing_seconds >= CRASH_LIMIT
+            return self._failing_seconds > PROXY_STOP_LIMIT_SECONDS
+        return self._failing_seconds >= CRASH_LIMIT_SECONDS
 
     @property
     def _has_stopped_before_proxy(self) -> bool:
@@ -132,9 +136,9 @@ class KeptConnectionCheck(AdditionalCheck):
         seconds = self.kept.proxy_errors.seconds if self.kept.proxy_errors else 0.0
         # With a preStop sleep on the proxy alone, the errors begin at once.
         if self.main.has_weakness(STOPS_BEFORE_PROXY):
-            return seconds >= EVICTION_LIMIT
+            return seconds >= EVICTION_LIMIT_SECONDS
         # Otherwise the limit is longer, because two containers never stop at the same time.
-        return seconds > STOP_LIMIT and self.main.has_weakness(DROPS_CONNECTIONS)
+        return seconds > PROXY_STOP_LIMIT_SECONDS and self.main.has_weakness(DROPS_CONNECTIONS)
 
     @property
     def _server_errors(self) -> Burst | None:
@@ -146,7 +150,11 @@ class KeptConnectionCheck(AdditionalCheck):
     def _failing_server_errors(self) -> Burst | None:
         """The application's own 5xx answers as it stopped, if they fail the kill."""
         errors = self._server_errors
-        if errors and errors.seconds >= EVICTION_LIMIT and errors.count >= _MIN_SERVER_ERRORS:
+        if (
+            errors
+            and errors.seconds >= EVICTION_LIMIT_SECONDS
+            and errors.count >= _MIN_SERVER_ERRORS
+        ):
             return errors
         return None
 
@@ -159,12 +167,12 @@ class KeptConnectionCheck(AdditionalCheck):
     @override
     def over_limit_at(self) -> float | None:
         if errors := self._failing_server_errors:
-            return errors.first + EVICTION_LIMIT
+            return errors.first + EVICTION_LIMIT_SECONDS
         burst, limit = self.kept.failures, self.limit
         if self._has_stopped_before_proxy:
             burst = self.kept.proxy_errors
             if self.main.has_weakness(STOPS_BEFORE_PROXY):
-                limit = EVICTION_LIMIT
+                limit = EVICTION_LIMIT_SECONDS
         return burst.first + limit if burst else None
 
     @override
@@ -189,12 +197,12 @@ class KeptConnectionCheck(AdditionalCheck):
             return Coverage(Basis(main.result.method or Method.PROBE_PATH))
         if effect is Effect.WITHHOLDS_PASS and self.has_excused_owners_path:
             step = Step.OTHER_PATH.text()
-            spot = BlindSpot(main.workload, Blind.REQUESTS, "error responses", step)
+            spot = BlindSpot(main.workload, BlindSpotKind.REQUESTS, "error responses", step)
             return replace(coverage, blind_spots=(spot, *coverage.blind_spots))
         # Only errors of an unknown cause remain to be explained.
         if effect is not Effect.SUSPECTS or main.has_weakness(PROXY_KEEPS_CONNECTIONS):
             return coverage
-        spot = BlindSpot(main.workload, Blind.REQUESTS, "the cause of these errors")
+        spot = BlindSpot(main.workload, BlindSpotKind.REQUESTS, "the cause of these errors")
         # They may come from a proxy that chaosd didn't recognize.
         if self._is_eviction and not main.result.proxied:
             spot = replace(spot, step=Step.NAME_APPLICATION.text(guess="one of its containers"))
@@ -202,7 +210,9 @@ class KeptConnectionCheck(AdditionalCheck):
         elif self.kept.may_be_unready:
             spot = replace(spot, step=Step.OTHER_PATH.text())
         elif main.result.grpc and self.kept.proxy_errors and not self._is_eviction:
-            spot = BlindSpot(main.workload, Blind.OPEN_CHANNELS, "real gRPC callers", why=_FOLLOW)
+            spot = BlindSpot(
+                main.workload, BlindSpotKind.OPEN_CHANNELS, "real gRPC callers", why=_FOLLOW
+            )
         else:
             spot = replace(spot, why=_READ_LOGS)
         return replace(coverage, blind_spots=(spot, *coverage.blind_spots))

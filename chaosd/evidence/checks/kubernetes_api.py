@@ -18,7 +18,7 @@ from chaosd.config.model import ETCD
 from chaosd.evidence.api_figures import describe_worst_stall
 from chaosd.evidence.checks.base import STORE_TIME, Check
 from chaosd.evidence.codes import API_STALLS
-from chaosd.evidence.coverage import Basis, Blind, BlindSpot, Coverage
+from chaosd.evidence.coverage import Basis, BlindSpot, BlindSpotKind, Coverage
 from chaosd.evidence.figures import in_seconds
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.api_reads import NOTICEABLE_STALL, STALL_LIMIT, ApiReads
@@ -94,10 +94,14 @@ class KubernetesApiCheck(Check):
     def coverage(self) -> Coverage:
         # These are the blind spots: what even a pass leaves untested.
         spot = partial(BlindSpot, self.workload)
-        spots = [spot(Blind.STAYS_DOWN, "a member that stays down")] if self.is_of_etcd else []
+        spots = (
+            [spot(BlindSpotKind.STAYS_DOWN, "a member that stays down")] if self.is_of_etcd else []
+        )
         why = None if self.is_of_etcd else "make sure that it drops an API server that is down"
-        spots.append(spot(Blind.LOAD_BALANCER, "the API servers' load balancer", why=why))
-        spots.append(spot(Blind.WRITES, "writes", why="they can hang for longer than reads"))
+        spots.append(spot(BlindSpotKind.LOAD_BALANCER, "the API servers' load balancer", why=why))
+        spots.append(
+            spot(BlindSpotKind.WRITES, "writes", why="they can hang for longer than reads")
+        )
         return Coverage(Basis.API_READS, blind_spots=tuple(spots))
 
     @property

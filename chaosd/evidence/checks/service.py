@@ -29,11 +29,11 @@ from chaosd.evidence.codes import (
 )
 from chaosd.evidence.coverage import (
     Basis,
-    Blind,
     BlindSpot,
+    BlindSpotKind,
     Coverage,
     basis_of_tries,
-    unchecked_callers,
+    find_unchecked_callers,
 )
 from chaosd.evidence.steps import Step, write_path_command
 from chaosd.ledger.failure_kind import Extent, FailureKind
@@ -45,7 +45,7 @@ from chaosd.text import listed
 
 _OUTAGE = ServiceCheck(Served.NO, method=Method.ENDPOINTS)
 """The result of a workload whose Service was seen without a ready endpoint."""
-BEYOND_ENDPOINTS: dict[CheckCause | None, Step] = {
+STEPS_TO_SEND_REQUESTS: dict[CheckCause | None, Step] = {
     CheckCause.OWNERS_PATH: Step.FIX_PATH,
     CheckCause.NOT_OPTED_IN: Step.OPT_IN,
     CheckCause.UNSUITABLE_SERVICE: Step.NAME_SERVICE,
@@ -120,12 +120,12 @@ class ServingCheck(Check):
     @override
     def beside(self, witnessed: Witnessed) -> BesideWitness:
         # The witness has been through any failover that the kill happened to cause.
-        covered = {Blind.FAILOVER}
+        covered = {BlindSpotKind.FAILOVER}
         # For a database's other ports, and for real gRPC calls, chaosd would advise a witness.
         if self.keeps_data and self.basis is Basis.CONNECTIONS:
-            covered.add(Blind.PORTS)
+            covered.add(BlindSpotKind.PORTS)
         if self.result.grpc and self.basis is Basis.PROBE_PATH:
-            covered.add(Blind.REQUESTS)
+            covered.add(BlindSpotKind.REQUESTS)
         has_failed_tries = self.result.served is Served.NO and self.basis is not Basis.ENDPOINTS
         spots = super().beside(witnessed).blind_spots
         return BesideWitness(
@@ -146,7 +146,7 @@ class ServingCheck(Check):
         result, basis = self.result, self.basis
         # A worker takes its jobs from a queue or a clock, so no try tests its work.
         if result.worker and not result.is_failover:
-            spots = unchecked_callers(self.workload, result, keeps_data=self.keeps_data)
+            spots = find_unchecked_callers(self.workload, result, keeps_data=self.keeps_data)
             coverage = Coverage(basis, result.port, tuple(spots), result.grpc)
         elif basis in (Basis.NOTHING, Basis.ENDPOINTS):
             coverage = Coverage(basis, blind_spots=tuple(self._list_spots_without_tries()))
@@ -155,23 +155,25 @@ class ServingCheck(Check):
         if Routing.SESSIONS not in result.routing:
             return coverage
         why = "its Service keeps each caller on one pod, and that pod's sessions may end with it"
-        sessions = BlindSpot(self.workload, Blind.SESSIONS, "sessions", why=why)
+        sessions = BlindSpot(self.workload, BlindSpotKind.SESSIONS, "sessions", why=why)
         return replace(coverage, blind_spots=(sessions, *coverage.blind_spots))
 
     def _list_spots_without_tries(self) -> Iterator[BlindSpot]:
         """Yield the blind spots of a check that has no result, or only read the endpoints."""
         # The kill happened to hit a primary. Only a kill that aims at it times the failover.
         if self.result.is_failover:
-            yield self._build_spot(Blind.FAILOVER, "the failover", Step.KILL_LEADER)
+            yield self._build_spot(BlindSpotKind.FAILOVER, "the failover", Step.KILL_LEADER)
         if self.basis is Basis.ENDPOINTS and Routing.NODE_LOCAL in self.result.routing:
             # Requests to another Service would go to other nodes, and so show nothing.
             why = "its Service is node-local, so chaosd watched the endpoints on the victim's node"
-            yield BlindSpot(self.workload, Blind.CALLERS, "callers", why=why)
+            yield BlindSpot(self.workload, BlindSpotKind.CALLERS, "callers", why=why)
         elif self.basis is Basis.ENDPOINTS and not self.keeps_data:
-            step = BEYOND_ENDPOINTS.get(self.result.cause, step_past_proxy(self.result))
-            yield self._build_spot(Blind.CALLERS, "callers", step)
+            step = STEPS_TO_SEND_REQUESTS.get(self.result.cause, step_past_proxy(self.result))
+            yield self._build_spot(BlindSpotKind.CALLERS, "callers", step)
         else:
-            yield from unchecked_callers(self.workload, self.result, keeps_data=self.keeps_data)
+            yield from find_unchecked_callers(
+                self.workload, self.result, keeps_data=self.keeps_data
+            )
 
     def _list_spots_of_tries(self) -> Iterator[BlindSpot]:
         """Yield the blind spots of a check that sent connections or requests."""
@@ -179,7 +181,9 @@ class ServingCheck(Check):
         # Most databases speak no HTTP, so no path would help. Their witness sends real requests.
         is_database = self.keeps_data and self.basis is Basis.CONNECTIONS
         if result.stops_at_proxy and not is_database:
-            yield self._build_spot(Blind.CALLERS, "the application", step_past_proxy(result))
+            yield self._build_spot(
+                BlindSpotKind.CALLERS, "the application", step_past_proxy(result)
+            )
         elif not is_database:
             yield from self._list_spots_of_responses()
             yield from self._list_spots_in_flight()
@@ -189,10 +193,10 @@ class ServingCheck(Check):
         ports = f"port{'s' if len(result.unchecked) > 1 else ''} {listed(result.unchecked)}"
         if result.is_port_chosen:  # naming another would only swap them
             why = "chaosd checks only the port in chaosd.io/check-service"
-            yield BlindSpot(self.workload, Blind.PORTS, ports, why=why)
+            yield BlindSpot(self.workload, BlindSpotKind.PORTS, ports, why=why)
         else:
             step = Step.NAME_PORT.text(port=f"{result.service}:{result.unchecked[0]}")
-            yield BlindSpot(self.workload, Blind.PORTS, ports, step)
+            yield BlindSpot(self.workload, BlindSpotKind.PORTS, ports, step)
 
     def _list_spots_of_responses(self) -> Iterator[BlindSpot]:
         """Yield the blind spot of tries that didn't request a real page, if they didn't."""
@@ -200,18 +204,18 @@ class ServingCheck(Check):
         # The owner has named a path, but it can't be used.
         if basis is Basis.CONNECTIONS and result.cause is CheckCause.OWNERS_PATH:
             fix = Step.FIX_CAUSE.text(why=result.why)
-            yield BlindSpot(self.workload, Blind.REQUESTS, "responses", fix)
+            yield BlindSpot(self.workload, BlindSpotKind.REQUESTS, "responses", fix)
         elif basis is Basis.CONNECTIONS:
             step = Step.ADD_CALLS if result.grpc else Step.ADD_PATH
-            yield self._build_spot(Blind.REQUESTS, "responses", step)
+            yield self._build_spot(BlindSpotKind.REQUESTS, "responses", step)
         # At a gRPC port, chaosd can only send health calls.
         elif basis is Basis.PROBE_PATH and result.grpc:
-            yield self._build_spot(Blind.REQUESTS, "real calls", Step.ADD_WITNESS)
+            yield self._build_spot(BlindSpotKind.REQUESTS, "real calls", Step.ADD_WITNESS)
         elif basis is Basis.PROBE_PATH:
             # The owner may have named a path already, but one that a probe requests too.
             has_path = result.is_health_check or result.cause is CheckCause.READINESS_PATH
             step = Step.OTHER_PATH if has_path else Step.ADD_PATH
-            yield self._build_spot(Blind.REQUESTS, "error responses", step)
+            yield self._build_spot(BlindSpotKind.REQUESTS, "error responses", step)
 
     def _list_spots_in_flight(self) -> Iterator[BlindSpot]:
         """Yield the blind spot of long requests, which a stopping pod may cut off.
@@ -225,7 +229,7 @@ class ServingCheck(Check):
         judged = {*shown.passed, *(weakness.code for weakness in shown.weaknesses)}
         if CUTS_REQUESTS in judged and CUTS_REQUESTS not in shown.unknown:
             return
-        spot = BlindSpot(self.workload, Blind.IN_FLIGHT, "requests in flight")
+        spot = BlindSpot(self.workload, BlindSpotKind.IN_FLIGHT, "requests in flight")
         # gRPC has no paths, so there is no step. GOAWAY is only looked for at such a port.
         if self.result.grpc or CLOSES_WITHOUT_GOAWAY in {*judged, *shown.unknown}:
             yield spot
@@ -237,7 +241,7 @@ class ServingCheck(Check):
             step = Step.ADD_SLOW_PATH if follows_pod(self.kind) else Step.EVICT_WITH_SLOW_PATH
             yield replace(spot, step=step.text())
 
-    def _build_spot(self, code: Blind, what: str, step: Step) -> BlindSpot:
+    def _build_spot(self, code: BlindSpotKind, what: str, step: Step) -> BlindSpot:
         """Build a blind spot, with a command if the step is to name a path."""
         spot = BlindSpot(self.workload, code, what, step.text())
         if step not in (Step.ADD_PATH, Step.OTHER_PATH):

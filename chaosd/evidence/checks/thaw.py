@@ -10,7 +10,7 @@ The checks of a freeze and of a failover call these functions with a kill's meas
 """
 
 from chaosd.config.model import MAX_FREEZE
-from chaosd.evidence.coverage import Blind, BlindSpot
+from chaosd.evidence.coverage import BlindSpot, BlindSpotKind
 from chaosd.evidence.steps import Step, StepText
 from chaosd.ledger.shown import Shown
 
@@ -58,4 +58,4 @@ def step_to_outlast(limit: float) -> StepText:
 
 def untested_hang(workload: str, step: StepText) -> BlindSpot:
     """Return what a freeze left untested if it ended before anything could fail."""
-    return BlindSpot(workload, Blind.STAYS_DOWN, "a hang that doesn't end", step)
+    return BlindSpot(workload, BlindSpotKind.STAYS_DOWN, "a hang that doesn't end", step)

@@ -89,7 +89,7 @@ def with_note(remedy: str, *sentences: str | None) -> str:
     return remedy + "".join(f"# {line}\n" for note in notes for line in wrap(note, _COMMENT_WIDTH))
 
 
-def for_kind_of(weakness: Weakness, workload: str) -> Weakness:
+def with_custom_resource_note(weakness: Weakness, workload: str) -> Weakness:
     """Add a note to a patch of the pod template, if ``workload`` is a custom resource."""
     kind = workload.partition("/")[2].partition("/")[0]
     if kind in PATCHABLE_KINDS or "  template:\n" not in weakness.remedy:

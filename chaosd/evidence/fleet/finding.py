@@ -31,15 +31,17 @@ from chaosd.evidence.codes import (
     WeaknessFacts,
     facts_of_weakness,
 )
-from chaosd.evidence.coverage import Basis, Blind
-from chaosd.evidence.witness import is_too_long
+from chaosd.evidence.coverage import Basis, BlindSpotKind
+from chaosd.evidence.witness import is_outage_too_long
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import MAX_UNCHECKED, CheckCause, Method, Routing, Served, Weakness
 from chaosd.ledger.witnessed import Witnessed
 
-_CAN_HIDE_A_FAILURE = frozenset({Blind.DATA, Blind.CALLERS, Blind.REQUESTS, Blind.RECONNECTING})
+_CAN_HIDE_A_FAILURE = frozenset(
+    {BlindSpotKind.DATA, BlindSpotKind.CALLERS, BlindSpotKind.REQUESTS, BlindSpotKind.RECONNECTING}
+)
 """The blind spots of a test (what it can't see) behind which the same failure could go on."""
 _MAX_INHERITED = 8  # a tenant can fail at a new route in every kill
 
@@ -250,7 +252,7 @@ class Finding(Struct, frozen=True):
 def _exceeds_old_tolerance(earlier: WorkloadAssessment, later: Witnessed) -> bool:
     """Whether an outage that was too long has passed only because the tolerance was raised."""
     then = earlier.witnessed
-    if then is None or not is_too_long(then, earlier.kind):
+    if then is None or not is_outage_too_long(then, earlier.kind):
         return False
     return replace(later, tolerance=then.tolerance).is_beyond_tolerance
 
@@ -286,14 +288,14 @@ def _sees_as_much(earlier: WorkloadAssessment, later: WorkloadAssessment) -> boo
     was_blind = _blind_spots(earlier)
     if not earlier.checks.main.is_measured and earlier.coverage.basis is not Basis.PATH:
         # Another check saw the failure, and a Service check without a result omits this spot.
-        was_blind |= {Blind.REQUESTS}
+        was_blind |= {BlindSpotKind.REQUESTS}
     if earlier.checks.main.basis is Basis.READINESS:  # a cut without requests omits it too
-        was_blind |= {Blind.REQUESTS}
+        was_blind |= {BlindSpotKind.REQUESTS}
     then, now = earlier.checks.main.result, later.checks.main.result
     if then.method is now.method is Method.PATH and then.path in (None, now.path):
-        was_blind |= {Blind.REQUESTS}  # the fix may be a probe that requests this path
+        was_blind |= {BlindSpotKind.REQUESTS}  # the fix may be a probe that requests this path
     # No test sees less than one that didn't check the workload's clients at all.
-    return Blind.CALLERS in was_blind or _blind_spots(later) <= was_blind
+    return BlindSpotKind.CALLERS in was_blind or _blind_spots(later) <= was_blind
 
 
 def _has_timed_failover(assessment: WorkloadAssessment) -> bool:
@@ -332,7 +334,7 @@ def _route_of(assessment: WorkloadAssessment) -> str | None:
     return assessment.shown.front_door.route if assessment.shown.front_door else None
 
 
-def _blind_spots(assessment: WorkloadAssessment) -> frozenset[Blind]:
+def _blind_spots(assessment: WorkloadAssessment) -> frozenset[BlindSpotKind]:
     """Return what a kill's test could not see, as far as that can hide a failure."""
     return _CAN_HIDE_A_FAILURE.intersection(spot.code for spot in assessment.coverage.blind_spots)
 

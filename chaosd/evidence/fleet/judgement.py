@@ -37,7 +37,7 @@ from chaosd.evidence.fleet.progress import Progress, ServiceStatus, StatusChange
 from chaosd.evidence.fleet.recent_assessments import RecentAssessments
 from chaosd.evidence.fleet.rounds import Round, describe_rounds
 from chaosd.evidence.fleet.status_log import StatusLog
-from chaosd.evidence.fleet.tally import Tally, outdated_kinds, recovery_times, tallies
+from chaosd.evidence.fleet.tally import Tally, count_by_kind, outdated_kinds, recovery_times
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.stuck_callers import PastFreeze, StuckCallers, summarize_freeze
 from chaosd.evidence.witness import weakness_of_loss
@@ -406,7 +406,7 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _K
     assessments = past.of(workload)
     older_kills = running.sums.get(workload)
     counted = since_last_change(assessments, revision)
-    by_action = tallies(counted, revision.release)
+    by_action = count_by_kind(counted, revision.release)
     conclusive = (assessment for assessment in assessments if assessment.outcome.is_conclusive)
     newest = max(conclusive, key=lambda assessment: assessment.at, default=None)
     typical, slowest = recovery_times(counted)

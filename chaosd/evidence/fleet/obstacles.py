@@ -12,7 +12,7 @@ report's overview.
 
 from enum import StrEnum
 
-from chaosd.evidence.coverage import Basis, Blind
+from chaosd.evidence.coverage import Basis, BlindSpotKind
 from chaosd.evidence.fleet.later_kills import has_doubtful_timeouts
 from chaosd.evidence.hit import Tested
 from chaosd.evidence.outcome import Outcome
@@ -82,7 +82,9 @@ def why_unjudged(assessment: WorkloadAssessment) -> Unjudged:
         return Unjudged.NOT_MEASURED
     # From here on, the measurement worked, but could not show a pass.
     coverage = assessment.coverage
-    if not assessment.witnessed and any(spot.code is Blind.DATA for spot in coverage.blind_spots):
+    if not assessment.witnessed and any(
+        spot.code is BlindSpotKind.DATA for spot in coverage.blind_spots
+    ):
         return Unjudged.NO_WITNESS
     # A worker runs jobs. Even if it has a Service, requests to that don't test them.
     if assessment.worker and assessment.checks.result.service and not assessment.witnessed:

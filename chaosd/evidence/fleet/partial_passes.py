@@ -12,7 +12,7 @@ The input is the service's entry in the report. It has a *tally* for each kind o
 from collections.abc import Iterable, Iterator
 from enum import StrEnum
 
-from chaosd.evidence.coverage import Blind
+from chaosd.evidence.coverage import BlindSpotKind
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.progress import ServiceStatus
 from chaosd.evidence.fleet.tally import Tally
@@ -40,15 +40,15 @@ def find_unseen(service: Judgement) -> Iterator[Unseen]:
     # Only an eviction can check the balancer, so a crash would keep it unchecked for ever.
     eviction = service.tally(FailureKind.EVICT)
     deciding = [eviction] if eviction and eviction.measured else service.by_action
-    if _has_spot(deciding, Blind.LOAD_BALANCER):
+    if _has_spot(deciding, BlindSpotKind.LOAD_BALANCER):
         yield Unseen.BALANCER
     # The loss of a leader or of all pods must fail clients, so it doesn't matter who observed them.
     judged = (tally for tally in service.by_action if not tally.action.costs_an_outage)
     # The last kill of some kind checked no clients, or a freeze couldn't judge open gRPC channels.
-    if _has_spot(judged, Blind.CALLERS, Blind.OPEN_CHANNELS):
+    if _has_spot(judged, BlindSpotKind.CALLERS, BlindSpotKind.OPEN_CHANNELS):
         yield Unseen.CALLERS
 
 
-def _has_spot(tallies: Iterable[Tally], *codes: Blind) -> bool:
+def _has_spot(tallies: Iterable[Tally], *codes: BlindSpotKind) -> bool:
     """Whether any of these kinds of failure was tested with one of these blind spots."""
     return any(spot.code in codes for tally in tallies for spot in tally.blind_spots)

@@ -164,7 +164,7 @@ class Tally(Struct, frozen=True, rename="camel"):
         return " and ".join(filter(None, (survived if self.measured else "", recovered)))
 
 
-def tallies(assessments: Iterable[WorkloadAssessment], release: str) -> tuple[Tally, ...]:
+def count_by_kind(assessments: Iterable[WorkloadAssessment], release: str) -> tuple[Tally, ...]:
     """Count a workload's kills, given newest first, for each kind. Kinds that failed come first.
 
     ``release`` is the workload's present one, from which the rollouts since a kill are counted.

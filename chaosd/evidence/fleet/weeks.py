@@ -24,7 +24,7 @@ from chaosd.history.records import Kill
 from chaosd.ledger.shown import Served, ServiceCheck
 
 
-def request_checks(kill: Kill, workloads: Sequence[str]) -> list[ServiceCheck]:
+def list_checks_with_tries(kill: Kill, workloads: Sequence[str]) -> list[ServiceCheck]:
     """List the Service checks of these workloads that sent tries and had a result."""
     # If somebody else changed a workload meanwhile, its failures may not be the kill's.
     workloads = [name for name in workloads if name not in kill.shown.changes]
@@ -77,7 +77,7 @@ def count_weeks(kills: Iterable[Kill], now: datetime, zone: str) -> dict[date, W
         if kill.seconds is not None:
             week.recovery_seconds.append(kill.seconds)
         if outcome is not Outcome.INCONCLUSIVE:  # something else may have failed them
-            for check in request_checks(kill, kill.workloads):
+            for check in list_checks_with_tries(kill, kill.workloads):
                 week.requests += check.tries
                 week.failed_requests += check.failed
     return weeks

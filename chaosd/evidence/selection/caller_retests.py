@@ -31,7 +31,7 @@ _MAX_REDIALING_RELEASES = 3
 pod again. Each such retest may have been an outage, and a caller may be released daily."""
 
 
-class Retest(Enum):
+class CallerRetest(Enum):
     """What a caller's one retest depends on."""
 
     GRANTED = auto()
@@ -56,7 +56,7 @@ class CallerRetests(Struct, frozen=True):
         stays = self.stuck.at_backend(backend, StayState.OPEN)
         return [stay for stay in stays if not self._is_forgiven(backend, stay.last_seen)]
 
-    def retest(self, caller: str) -> Retest:
+    def retest(self, caller: str) -> CallerRetest:
         """Say what the retest depends on, for a caller with an open stay."""
         stays = self.stuck.of_caller(caller, StayState.OPEN)
         newest = max(stays, key=lambda stay: stay.freeze.at)
@@ -64,11 +64,11 @@ class CallerRetests(Struct, frozen=True):
         # Forgiving grants only one retest, so it must be newer than the last stay and retest.
         last_at = max(retests + [stay.last_seen for stay in stays])
         if self._is_forgiven(caller, last_at):
-            return Retest.GRANTED
+            return CallerRetest.GRANTED
         redialing = {release for stay in stays for release in stay.redialing_releases}
         if retests or len(redialing) >= _MAX_REDIALING_RELEASES:
-            return Retest.USED_UP
-        return Retest.NEEDS_RELEASE if newest.seen.release else Retest.RELEASE_UNKNOWN
+            return CallerRetest.USED_UP
+        return CallerRetest.NEEDS_RELEASE if newest.seen.release else CallerRetest.RELEASE_UNKNOWN
 
     def is_new_release(self, caller: str, release: str | None) -> bool:
         """Whether a caller's release is known, and wasn't seen to stay on any backend or redial."""
@@ -88,7 +88,7 @@ class CallerRetests(Struct, frozen=True):
     def is_held_up(self, caller: str) -> bool:
         """Whether forgiving this caller would allow a retest."""
         is_stuck = bool(self.stuck.of_caller(caller, StayState.OPEN))
-        return is_stuck and self.retest(caller) is not Retest.GRANTED
+        return is_stuck and self.retest(caller) is not CallerRetest.GRANTED
 
     def _is_forgiven(self, workload: str, since: datetime) -> bool:
         return since.timestamp() < self.forgiven.get(workload_hash(workload), 0)

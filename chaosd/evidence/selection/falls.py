@@ -16,10 +16,11 @@ from zoneinfo import ZoneInfo
 
 from msgspec import Struct
 
-from chaosd.evidence.cascades import MAX_KILLS, Beside, Falls, Series, describe_symptom, find_falls
+from chaosd.evidence.cascades import MAX_KILLS, BystanderEvidence, Falls, Series, find_falls
 from chaosd.evidence.codes import FixPlace
 from chaosd.evidence.selection.failure import Failure
 from chaosd.evidence.selection.past_kills import PastKill
+from chaosd.evidence.wording.findings.bystanders import describe_symptom
 from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
@@ -101,7 +102,7 @@ def _find_weakness(kills: Sequence[PastKill], bystander: str) -> Falls | None:
 
 
 def _build_fall(
-    last: PastKill, beside: Beside, falls: Falls, kills: Sequence[PastKill], zone: str
+    last: PastKill, beside: BystanderEvidence, falls: Falls, kills: Sequence[PastKill], zone: str
 ) -> Fall:
     """Sum up a bystander's ``falls`` in ``kills``, for the victim whose newest kill is ``last``."""
     bystander = falls.workload

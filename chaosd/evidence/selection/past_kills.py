@@ -24,7 +24,7 @@ from msgspec import Struct
 from msgspec.structs import astuple, replace
 
 from chaosd.evidence.assessment import assess, assess_intent
-from chaosd.evidence.cascades import MAX_KILLS, Beside, Series, find_beside
+from chaosd.evidence.cascades import MAX_KILLS, BystanderEvidence, Series, find_bystander_evidence
 from chaosd.evidence.checks.service import follows_pod
 from chaosd.evidence.checks.traffic import RealTrafficCheck
 from chaosd.evidence.codes import CALLER_STAYS
@@ -82,7 +82,7 @@ class PastKill(Struct, frozen=True, gc=False):
     """How it exited, if it is a worker and was evicted."""
     freeze: PastFreeze | None = None
     """What its callers did, if it was frozen."""
-    beside: Beside | None = None
+    beside: BystanderEvidence | None = None
     """What other workloads did, if the kill was aimed at this one."""
 
     # For ``after``.
@@ -120,7 +120,7 @@ class PastKill(Struct, frozen=True, gc=False):
         return not self.aim.tested.can_survive
 
 
-def records_of(kills: Iterable[PastKill]) -> Iterator[Kill]:
+def unpack_records(kills: Iterable[PastKill]) -> Iterator[Kill]:
     """Unpack the whole records of these attempts, as far as they have one."""
     for kill in kills:
         if kill.record:
@@ -169,11 +169,11 @@ def group_by_failure(
 
 def _assess_again(kill: PastKill) -> WorkloadAssessment:
     """Unpack a summary's record, and judge its workload in full."""
-    (record,) = records_of([kill])
+    (record,) = unpack_records([kill])
     return assess(record).workloads[kill.workload]
 
 
-def doubts_from(kills: Iterable[PastKill]) -> ProxyDoubts:
+def collect_proxy_doubts(kills: Iterable[PastKill]) -> ProxyDoubts:
     """Collect which test requests a proxy answers by itself, from a workload's kills in order."""
     return ProxyDoubts((kill.revision, kill.proxied) for kill in kills)
 
@@ -202,7 +202,7 @@ def summarize_kill(kill: Kill, zone: str = "UTC", dictionary: bytes = b"") -> It
     kill = replace(kill, workload=target, policy=policy, revision=revision)
     assessment = assess(kill)
     intended = FailureKind(kill.planned or kill.action)
-    freeze, beside = summarize_freeze(kill), find_beside(kill)
+    freeze, beside = summarize_freeze(kill), find_bystander_evidence(kill)
     # The workload that a kill was aimed at has had its turn in the queue, even without a result.
     if target not in assessment.workloads:
         turn = PastKill(kill.id, target, intended, kill.at, policy, revision)

@@ -16,7 +16,7 @@ from datetime import datetime
 from chaosd.config.model import Policy
 from chaosd.evidence.fleet.progress import Standing
 from chaosd.evidence.outcome import EVIDENCE_SPAN, Outcome
-from chaosd.evidence.selection.past_kills import PastKill, doubts_from, records_of
+from chaosd.evidence.selection.past_kills import PastKill, collect_proxy_doubts, unpack_records
 from chaosd.evidence.selection.standings import Standings
 from chaosd.history.kinds import nouns, possible_kinds
 from chaosd.history.revision import has_new_setup
@@ -101,7 +101,7 @@ def _has_failed_last_full_drain(kills: Sequence[PastKill]) -> bool:
         if kill.kind is not FailureKind.DRAIN or not has_result:
             continue
         # A partial drain moves one pod of a workload, where a full one may take several.
-        if not any(record.shown.partial_drain for record in records_of([kill])):
+        if not any(record.shown.partial_drain for record in unpack_records([kill])):
             return kill.outcome is Outcome.FAILED
     return False
 
@@ -143,7 +143,9 @@ def _explain_unfixed_failure(
 
 def _has_checked_only_proxy(last: PastKill, kills: Sequence[PastKill]) -> bool:
     """Whether another kill has shown that a proxy in the pod answered the test of ``last``."""
-    return doubts_from(kills).correct(last.revision, last.passed_by, last.proxied) is not None
+    return (
+        collect_proxy_doubts(kills).correct(last.revision, last.passed_by, last.proxied) is not None
+    )
 
 
 def unreachable_kinds(policy: Policy, policies: Sequence[Policy]) -> list[FailureKind]:

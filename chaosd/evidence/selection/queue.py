@@ -41,7 +41,7 @@ _AGING_AFTER_RELEASE = 3
 """A test counts as so many times older once there is a newer release."""
 
 
-class Change(IntEnum):
+class RetestReason(IntEnum):
     """Why a finding may be fixed. The more likely fix is the lower one."""
 
     SETUP = 0
@@ -53,10 +53,10 @@ class Change(IntEnum):
 
 
 _RETEST_GAPS = {
-    Change.SETUP: timedelta(days=7),
-    Change.FORGIVEN: timedelta(0),
-    Change.RELEASE: timedelta(days=14),
-    Change.NONE: timedelta(days=7),
+    RetestReason.SETUP: timedelta(days=7),
+    RetestReason.FORGIVEN: timedelta(0),
+    RetestReason.RELEASE: timedelta(days=14),
+    RetestReason.NONE: timedelta(days=7),
 }
 """The least time between two retests for the same kind of change, so that a workload which changes
 all the time can't keep the front of the queue."""
@@ -91,7 +91,7 @@ class _RetestState(Struct, gc=False):
     """Whether it has failed since it was last forgiven and retested."""
     findings_by_kind: dict[FailureKind, PastKill] = field(default_factory=dict)
     """The open findings of this kind, and of the harsher kinds that come ``after`` it."""
-    retested_at: dict[Change, datetime] = field(default_factory=dict)
+    retested_at: dict[RetestReason, datetime] = field(default_factory=dict)
     """When each kind of change last got a retest."""
     retest_ids: set[str] = field(default_factory=set)
 
@@ -101,7 +101,7 @@ class _RetestState(Struct, gc=False):
         if change is not None:
             self.retested_at[change] = kill.at
             self.retest_ids.add(kill.id)
-        is_still_failed = self.has_failed and change is not Change.FORGIVEN
+        is_still_failed = self.has_failed and change is not RetestReason.FORGIVEN
         self.has_failed = kill.outcome is Outcome.FAILED or is_still_failed
         # After a failure, a pass without any change only shows that the workload fails sometimes.
         may_be_luck = change is None and self.finding and self.finding.outcome is Outcome.FAILED
@@ -126,24 +126,24 @@ class _RetestState(Struct, gc=False):
         elif kill.outcome.has_passed:
             self.findings_by_kind.pop(kill.kind, None)
 
-    def find_change(self, revision: Revision, now: datetime) -> Change | None:
+    def find_change(self, revision: Revision, now: datetime) -> RetestReason | None:
         """Return why a workload that has ``revision`` deserves a retest; None if it doesn't."""
         # A new setup has to earn the harsher failures again. So their findings need this gentler
         # kill first, unless the setup has had it.
         last_clear, findings = self.last_clear, self.findings_by_kind.values()
         is_due = findings and (last_clear is None or has_new_setup(last_clear.revision, revision))
         if is_due and any(has_new_setup(finding.revision, revision) for finding in findings):
-            return Change.SETUP
+            return RetestReason.SETUP
         last = self.last_turn
         if self.withdrawals and last and self.has_failed:
             turn_at = last.at.timestamp()
             if any(turn_at < forgiven_at <= now.timestamp() for forgiven_at in self.withdrawals):
-                return Change.FORGIVEN
+                return RetestReason.FORGIVEN
         if self.finding and has_new_setup(self.finding.revision, revision):
-            return Change.SETUP
+            return RetestReason.SETUP
         if self.finding and has_new_release(self.finding.revision, revision):
-            return Change.RELEASE
-        return Change.NONE if last and last.awaits_repeat else None
+            return RetestReason.RELEASE
+        return RetestReason.NONE if last and last.awaits_repeat else None
 
 
 def _find_harsher_kinds(kind: FailureKind, policies: Sequence[Policy]) -> set[FailureKind]:
@@ -263,7 +263,7 @@ class Turns:
                 return False
         return True
 
-    def possible_fix(self, workload: str, revision: Revision) -> Change | None:
+    def possible_fix(self, workload: str, revision: Revision) -> RetestReason | None:
         """Return the change that may have fixed a finding, if the workload is due for a retest."""
         state = self._state_of(workload)
         change = state.find_change(revision, self._now)
@@ -272,7 +272,7 @@ class Turns:
             if retested_at is None or self._now - retested_at >= _RETEST_GAPS[change]:
                 return change
         # The workload itself isn't due, but its freeze may confirm the fix of a stuck client.
-        return Change.RELEASE if self._callers.may_skip_queue(workload) else None
+        return RetestReason.RELEASE if self._callers.may_skip_queue(workload) else None
 
     def note(self, workload: str, chart: str | None) -> None:
         """Count a workload's last retest for its namespace and its Helm chart.
@@ -284,7 +284,9 @@ class Turns:
             for group in _list_groups(workload, chart):
                 self._group_retests[group] = max(self._group_retests.get(group, 0), at)
 
-    def retest_place(self, workload: str, chart: str | None, change: Change) -> Sequence[float]:
+    def retest_place(
+        self, workload: str, chart: str | None, change: RetestReason
+    ) -> Sequence[float]:
         """Return a workload's sort key among those that are due for a retest.
 
         The likeliest fix comes first. Then charts and namespaces take turns, and then the oldest

@@ -15,7 +15,7 @@ from hashlib import sha256
 from typing import NamedTuple
 
 from chaosd.evidence.fleet.progress import Progress, Standing
-from chaosd.evidence.selection.past_kills import PastKill, records_of
+from chaosd.evidence.selection.past_kills import PastKill, unpack_records
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
 
@@ -60,7 +60,7 @@ class Standings:
         known = self._known.get((workload, kind))
         if known and known[0] == inputs:
             return known[1]
-        progress = Progress.of_kills(workload, records_of(kills), as_of, revision, withdrawals)
+        progress = Progress.of_kills(workload, unpack_records(kills), as_of, revision, withdrawals)
         judgement = FailureStanding(
             progress.standing_of_failure(kind), progress.has_failure_to_withdraw
         )

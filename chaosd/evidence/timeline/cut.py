@@ -21,7 +21,7 @@ from chaosd.evidence.timeline.rows import (
     Tone,
     Unmeasured,
     by_time,
-    point,
+    mark_moment,
     seen_row,
     time_span,
     whole_seconds,
@@ -92,7 +92,7 @@ def _build_recovery_entry(check: ServiceCheck, pod: CutPod, cut_ended: float) ->
         return Unmeasured("how soon it recovered", "chaosd could not read the pod for a while")
     at = cut_ended + pod.well_after
     note = f"That is {in_seconds(pod.well_after)} after the cut ended."
-    return Row("well", "Pod recovered", by_time(at), point(at), Tone.GOOD, note)
+    return Row("well", "Pod recovered", by_time(at), mark_moment(at), Tone.GOOD, note)
 
 
 def describe_requests(pod: CutPod) -> str:

@@ -21,7 +21,7 @@ from chaosd.evidence.timeline.rows import (
     Tone,
     Unmeasured,
     by_time,
-    point,
+    mark_moment,
     whole_seconds,
 )
 from chaosd.evidence.timeline.service import ServiceRows
@@ -47,7 +47,7 @@ class FreezeRows(ServiceRows):
             note = f"{failed} (the limit is {frozen.tolerance:g} s), and {note}"
         note = as_sentence(note)
         if left is not None:
-            return Row("left", label, by_time(left), point(left), tone, note)
+            return Row("left", label, by_time(left), mark_moment(left), tone, note)
         when = "never" if frozen.stayed else "no time recorded"
         return Row("left", label, when, (), tone, note)
 

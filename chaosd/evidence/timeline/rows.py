@@ -99,11 +99,11 @@ def time_span(start: float, end: float) -> str:
     return f"at {first}" if first == last else f"{first} to {last}"
 
 
-def point(seconds: float) -> tuple[Mark, ...]:
+def mark_moment(seconds: float) -> tuple[Mark, ...]:
     """Return the marks of a row for something that was seen at one moment."""
     return (Mark(Shape.POINT, seconds, seconds),)
 
 
 def seen_row(code: str, label: str, seconds: float, tone: Tone = Tone.NEUTRAL) -> Row:
     """Build the row for something that was first seen at ``seconds``, and so happened by then."""
-    return Row(code, label, by_time(seconds), point(seconds), tone)
+    return Row(code, label, by_time(seconds), mark_moment(seconds), tone)

@@ -29,7 +29,7 @@ from chaosd.evidence.timeline.rows import (
     Tone,
     Unmeasured,
     by_time,
-    point,
+    mark_moment,
     sampled_time,
     seen_row,
     time_span,
@@ -110,7 +110,9 @@ class ServiceRows:
                 note = f"It refused them from {sampled_time(moments.refused)} on."
             when = f"at {sampled_time(accepted)}" if accepted >= 0 else "just before the kill"
             tone = Tone.BAD if DROPS_CONNECTIONS in self._weaknesses else Tone.NEUTRAL
-            yield Row("accepted", "Last connection accepted", when, point(accepted), tone, note)
+            yield Row(
+                "accepted", "Last connection accepted", when, mark_moment(accepted), tone, note
+            )
         elif self._action.removes_pod:
             # ``blind`` is the stored reason why chaosd couldn't connect to the pod.
             why = self._explain_missing_time(self._shown.blind or "the pod wasn't checked")
@@ -136,7 +138,7 @@ class ServiceRows:
             note = f"chaosd saw it in its Service {when}."
             when = f"by about {whole_seconds(recovered_at)}"
             ready_at = recovered_at
-        yield Row("successor", "New pod Ready", when, point(ready_at), tone, note)
+        yield Row("successor", "New pod Ready", when, mark_moment(ready_at), tone, note)
         if is_early and self._moments.serving is not None:
             yield seen_row("serving", "New pod first answered", self._moments.serving)
 

@@ -22,7 +22,7 @@ from msgspec import Struct
 from chaosd.evidence.assessment import Assessment, assess
 from chaosd.evidence.cascades import describe_others, warn_of_hurt
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
-from chaosd.evidence.coverage import Blind, BlindSpot
+from chaosd.evidence.coverage import BlindSpot, BlindSpotKind
 from chaosd.evidence.hit import describe_hit
 from chaosd.evidence.outages import describe_outages
 from chaosd.evidence.outcome import Outcome
@@ -263,9 +263,9 @@ def _write_title(workload: str, kind: FailureKind, victim: str, dependency: str 
     return f"{workload}, {failure}{from_dependency(dependency)}"
 
 
-def unchecked_data(outcome: Outcome, spots: Iterable[BlindSpot]) -> str | None:
+def warn_of_unchecked_data(outcome: Outcome, spots: Iterable[BlindSpot]) -> str | None:
     """Warn of unchecked data after a pass, which must not seem to vouch for what nobody read."""
-    is_blind = outcome.has_passed and any(spot.code is Blind.DATA for spot in spots)
+    is_blind = outcome.has_passed and any(spot.code is BlindSpotKind.DATA for spot in spots)
     return "Not tested: whether it lost data." if is_blind else None
 
 
@@ -274,7 +274,9 @@ def _list_warnings(kill: Kill, assessment: Assessment, workload: str) -> Iterato
     # After a clean pass, the next step names what wasn't tested. If that line is taken by a caveat
     # or a fix, the most important gaps get lines of their own.
     has_other_step = assessment.caveats or assessment.weaknesses
-    if has_other_step and (data := unchecked_data(assessment.outcome, assessment.blind_spots)):
+    if has_other_step and (
+        data := warn_of_unchecked_data(assessment.outcome, assessment.blind_spots)
+    ):
         yield data
     if has_other_step and (streams := warn_of_open_connections(kill, assessment)):
         yield streams

@@ -24,7 +24,7 @@ from chaosd.evidence.figures import describe_failed, in_seconds
 from chaosd.evidence.measurement import Measurement, weigh
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.timeline.rows import whole_seconds
-from chaosd.evidence.witness import cost_to_witness, is_too_long
+from chaosd.evidence.witness import describe_cost_to_witness, is_outage_too_long
 from chaosd.evidence.wording.checks.base import CheckWording
 from chaosd.evidence.wording.checks.combined import CombinedWording
 from chaosd.evidence.wording.checks.table import wording_of
@@ -212,7 +212,7 @@ def _describe_figures(measurement: Measurement) -> Iterator[str]:
     """Yield the figures of one workload: its witness's first, and then what its checks add."""
     checks, witnessed = measurement.checks, measurement.witnessed
     if witnessed is not None:
-        yield cost_to_witness(witnessed, checks.main.kind)
+        yield describe_cost_to_witness(witnessed, checks.main.kind)
     if reaction := describe_worker(measurement):
         yield reaction
     # `reported` has checks that don't judge, such as the Service's after the loss of a leader.
@@ -229,7 +229,9 @@ def _describe_figures(measurement: Measurement) -> Iterator[str]:
             yield however + clause
     elif checks.is_measured or not witnessed.lost:  # a loss may be all that is known
         # "Can't tell whether it kept serving" would deny the outage that the witness saw.
-        would_deny_outage = not checks.is_measured and is_too_long(witnessed, checks.main.kind)
+        would_deny_outage = not checks.is_measured and is_outage_too_long(
+            witnessed, checks.main.kind
+        )
         yield ("apart from that outage, " if would_deny_outage else "") + _describe_checks(checks)
     for other in measurement.reported:
         yield from _describe_beside_witness(wording_of(other), witnessed, other.is_measured)

@@ -18,7 +18,7 @@ from chaosd.evidence.assessment import Assessment
 from chaosd.evidence.checks.table import checks_of
 from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.limits import SETTLE_SECONDS
-from chaosd.evidence.lost_dependency import find_lost_dependency, find_return
+from chaosd.evidence.lost_dependency import find_lost_dependency, find_serving_again_time
 from chaosd.evidence.measurement import weigh
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.workload_names import name_workloads
@@ -57,7 +57,7 @@ def find_excused(kill: Kill, assessment: Assessment) -> dict[str, str]:
 def describe_lost_dns(kill: Kill, workload: str) -> Iterator[str]:
     """Say in a clause that cluster DNS was down, in its own result and in the node's."""
     if (dns := kill.shown.cluster_dns) and workload in (kill.workload, dns):
-        back = find_return(kill.shown, dns, kill.fate_of(dns).seconds)
+        back = find_serving_again_time(kill.shown, dns, kill.fate_of(dns).seconds)
         lasting = f", and served again within {in_seconds(back)}" if back else ""
         yield f"cluster DNS ({dns}) lost all its pods with this node{lasting}"
 

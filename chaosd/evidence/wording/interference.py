@@ -13,9 +13,9 @@ import math
 from chaosd.evidence.checks.additional import Effect
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.figures import describe_failed, describe_tries, in_seconds
-from chaosd.evidence.interference import first_cause
+from chaosd.evidence.interference import choose_first_cause
 from chaosd.evidence.measurement import Measurement
-from chaosd.evidence.witness import outage_of
+from chaosd.evidence.witness import name_outage
 from chaosd.evidence.wording.checks.combined import CombinedWording
 from chaosd.ledger.changes import Change, ChangeKind
 from chaosd.ledger.shown import Served
@@ -55,7 +55,7 @@ def describe_harm(measurement: Measurement) -> str | None:
     result = checks.result
     clauses = []
     if witnessed and witnessed.outage:
-        clauses.append(f"its witness (the owner's test client) saw {outage_of(witnessed)}")
+        clauses.append(f"its witness (the owner's test client) saw {name_outage(witnessed)}")
     # A check saw harm beyond its limit, whether or not that could fail the workload.
     if result.served is Served.NO or checks.with_effect(Effect.SUSPECTS):
         clauses.append(CombinedWording(checks).cost())
@@ -75,5 +75,5 @@ def describe_late_change(main: Check) -> str | None:
     changes = main.shown.changes.get(main.workload)
     if not changes:
         return None
-    what = describe_change(first_cause(changes))
+    what = describe_change(choose_first_cause(changes))
     return f"{what}, which may have added to these figures, but doesn't explain the failure"

@@ -27,7 +27,7 @@ from chaosd.ledger.shown import Served
 from chaosd.text import several
 
 
-def serving_of(intent: Intent) -> tuple[Served, str]:
+def sum_up_serving(intent: Intent) -> tuple[Served, str]:
     """Return the worst result of an intent (a kill's entry in the ledger), and a phrase for it.
 
     The result is ``yes`` only if the measurements are enough to have survived.
@@ -42,7 +42,7 @@ def serving_of(intent: Intent) -> tuple[Served, str]:
 
 
 def describe_serving(kill: Kill) -> str:
-    """Describe the worst result in a kill's record, in the words of :func:`serving_of`."""
+    """Describe the worst result in a kill's record, in the words of :func:`sum_up_serving`."""
     return _sum_up(kill.kind, {name: checks_of(kill, name) for name in kill.workloads})[1]
 
 

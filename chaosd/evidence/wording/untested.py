@@ -12,7 +12,7 @@ back (a witness)".
 from collections.abc import Iterator
 
 from chaosd.evidence.assessment import Assessment
-from chaosd.evidence.coverage import Blind, BlindSpot
+from chaosd.evidence.coverage import BlindSpot, BlindSpotKind
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.workload_names import name_worst_first
 from chaosd.text import as_sentence
@@ -45,10 +45,10 @@ def find_worst_blind_spot(assessment: Assessment) -> BlindSpot:
     own = deciding.coverage.blind_spots if deciding else ()
     spots = (*own, *assessment.blind_spots)
     # Unchecked data outranks them, whichever workload has it.
-    worst = next((spot for spot in spots if spot.code is Blind.DATA), spots[0])
+    worst = next((spot for spot in spots if spot.code is BlindSpotKind.DATA), spots[0])
     # Whether real requests are answered at all matters more than those in flight, or sessions.
-    if worst.code in (Blind.IN_FLIGHT, Blind.SESSIONS):
-        return next((spot for spot in spots if spot.code is Blind.REQUESTS), worst)
+    if worst.code in (BlindSpotKind.IN_FLIGHT, BlindSpotKind.SESSIONS):
+        return next((spot for spot in spots if spot.code is BlindSpotKind.REQUESTS), worst)
     return worst
 
 
@@ -86,7 +86,7 @@ def describe_how_to_test(spot: BlindSpot) -> Iterator[str]:
         yield f"To test that, name a page that users request: {spot.command}"
     elif spot.step:
         # For a caller that stays on a frozen pod, the step may be a fix instead of a test.
-        label = "Next:" if spot.code is Blind.OPEN_CHANNELS else "To test that,"
+        label = "Next:" if spot.code is BlindSpotKind.OPEN_CHANNELS else "To test that,"
         yield f"{label} {spot.step.removesuffix('.')}."
     elif spot.why:
         yield as_sentence(spot.why)

@@ -33,8 +33,8 @@ from chaosd.measure.callers.conduct import (
 from chaosd.measure.callers.naming import find_pods, name_pods
 from chaosd.measure.callers.ports import Ports, describe_ports
 from chaosd.measure.callers.summary import parse_summary
-from chaosd.measure.client.dial import Start
-from chaosd.measure.freeze.check import SLACK
+from chaosd.measure.client.dial import StartThread
+from chaosd.measure.freeze.check import SLACK_SECONDS
 from chaosd.measure.service.destination import Destination, describe_read_failure
 from chaosd.measure.service.templates import read_pod_as_written
 from chaosd.victims.target import Scope
@@ -54,7 +54,7 @@ class CallerWatch:
         self,
         context: Context,
         api: Api,
-        start: Start,
+        start: StartThread,
         owner_of: Callable[[str | None, Object, Object], str],
         own_pod: str = "",
     ) -> None:
@@ -95,7 +95,9 @@ class CallerWatch:
         if not allows_measuring(read_keys(workload)):
             return None
         ended = freeze.seconds if freeze.thaw is Thaw.GONE else None
-        terms = Terms(freeze.tolerance + SLACK, _read_ports(api, intent), ended, intent.workload)
+        terms = Terms(
+            freeze.tolerance + SLACK_SECONDS, _read_ports(api, intent), ended, intent.workload
+        )
         if (summary := parse_summary(report)) is None:
             return judge_callers(None, terms, {})
         summary = without_insiders(summary, victim, terms.limit)

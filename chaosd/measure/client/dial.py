@@ -42,12 +42,12 @@ from chaosd.measure.client.wire import SYSTEM_SOCKETS, BadAnswer, Silence, Socke
 from chaosd.measure.service.routes import Request, Route
 from chaosd.measure.shutdown.check import Sample
 
-type Start = Callable[[Callable[[], None]], object]
+type StartThread = Callable[[Callable[[], None]], object]
 """Runs something on a thread of its own."""
 
-EVERY = 0.1
+SECONDS_BETWEEN_TRIES = 0.1
 """Seconds between two tries."""
-TIMEOUT = 2.0
+TRY_TIMEOUT = 2.0
 """Real seconds for one try of a Service, from its connection to its answer."""
 _MIN_SILENCE = 0.75
 """The share of a timeout that must be the peer's silence. A lost SYN alone costs a second."""
@@ -194,7 +194,7 @@ class Dialer:
         route: Route,
         pod_port: int,
         clock: ServerClock,
-        start: Start,
+        start: StartThread,
         is_permitted: Callable[[], bool] = lambda: True,
         *,
         send: Callable[[float], Sample | None] | None = None,
@@ -214,7 +214,7 @@ class Dialer:
         """Of the tries of the Service that have failed, the one that began first."""
         self.trial: Sample | None = None
         """The request that settled the route behind a proxy. It is not among the tries."""
-        self.timeout = TIMEOUT
+        self.timeout = TRY_TIMEOUT
         """Real seconds for each try that begins from now on."""
         self._durations: dict[float, float] = {}
         self._route = route
@@ -270,7 +270,7 @@ class Dialer:
             return self.trial
 
         while (settled := settle_route(route, send)) is None:
-            if self._stopped.wait(self._clock.real(EVERY)):
+            if self._stopped.wait(self._clock.real(SECONDS_BETWEEN_TRIES)):
                 return
         self._route = settled
         # The fallback only reads the Service's endpoints, so there is nothing to send.
@@ -300,7 +300,7 @@ class Dialer:
             if self.victim and (step == 0 or not route.only_requests):
                 self._submit(self._ask_victim)
             number += 1
-            self._stopped.wait(self._clock.real(EVERY))
+            self._stopped.wait(self._clock.real(SECONDS_BETWEEN_TRIES))
 
     def _begin(self, control: str | None, address: str, port: int, request: Request | None) -> None:
         self._submit(partial(self._try, control, address, port, request))

@@ -27,7 +27,7 @@ from chaosd.kill.measurement_plan import MeasurementPlan, allows_measuring
 from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import CheckCause, Moments, ServiceCheck, Shown
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.dial import StartThread
 from chaosd.measure.cut.recovery import (
     PodState,
     Span,
@@ -85,7 +85,7 @@ class CutSampler:
         self._why_stopped: str | None = None
         self._why_unread: str | None = None
 
-    def begin(self, start: Start, due: float) -> None:
+    def begin(self, start: StartThread, due: float) -> None:
         """Read the pod, and begin to request its owner's path. The cut is ``due`` then."""
         victim, subject = self._victim, self._subject
         try:

@@ -24,7 +24,7 @@ from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.dead_node import DeadPods
 from chaosd.ledger.ledger import Intent, Verdict
 from chaosd.ledger.shown import CheckCause, Moments, Served, ServiceCheck
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.dial import StartThread
 from chaosd.measure.client.wire import Sockets
 from chaosd.measure.dead_node import rules
 from chaosd.measure.service.check import MAX_CHECK_SECONDS, KillTimes, Observed
@@ -47,7 +47,7 @@ class DeadNodeSamples(ServiceSamples):
     controls_only_connect = True
 
     def __init__(
-        self, api: Api, subject: Subject, node: str, start: Start, sockets: Sockets
+        self, api: Api, subject: Subject, node: str, start: StartThread, sockets: Sockets
     ) -> None:
         super().__init__(api, subject, node, start, sockets=sockets)
         self.others_back_at: float | None = None

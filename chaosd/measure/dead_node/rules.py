@@ -19,19 +19,19 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from chaosd.evidence.limits import EVICTION_LIMIT, SETTLE_SECONDS
+from chaosd.evidence.limits import EVICTION_LIMIT_SECONDS, SETTLE_SECONDS
 from chaosd.ledger.dead_node import DeadPods
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck
 from chaosd.measure.service.check import (
     BRIEFLY_EMPTY,
     ENDPOINTS_UNREAD,
-    IN_FLIGHT,
+    IN_FLIGHT_SECONDS,
     MIN_FAILURES,
     KillTimes,
     Observed,
-    controlled_failures,
+    find_longest_outage,
     has_gap_in_reads,
-    longest_outage,
+    list_controlled_failures,
     was_ever_empty,
 )
 from chaosd.measure.service.routes import Route
@@ -58,7 +58,7 @@ def without_excused(observed: Observed, noticed: float) -> Observed:
 
     ``noticed`` is when the dead pods had stopped serving in the EndpointSlices.
     """
-    began, end = observed.sent - IN_FLIGHT, noticed + ROUTING_SECONDS
+    began, end = observed.sent - IN_FLIGHT_SECONDS, noticed + ROUTING_SECONDS
     return replace(
         observed,
         kills=[KillTimes(end, noticed)],
@@ -104,7 +104,7 @@ def withhold_if_excessive(check: ServiceCheck, dead: DeadPods, observed: Observe
     """
     if check.served is not Served.YES or not dead.others:
         return check
-    if longest_outage(observed):
+    if find_longest_outage(observed):
         harm = "its Service had no serving pod for a while"
     elif excess := _find_excess(dead, observed):
         harm = f"{excess} failed until Kubernetes noticed"
@@ -173,7 +173,7 @@ def _withhold(check: ServiceCheck, why: str, cause: CheckCause | None) -> Servic
 
 def _find_excess(dead: DeadPods, observed: Observed) -> str | None:
     """Say how many tries failed in the excused time, if more did than went to the dead pods."""
-    if dead.failing is None or dead.seconds < EVICTION_LIMIT:
+    if dead.failing is None or dead.seconds < EVICTION_LIMIT_SECONDS:
         return None
     first, last = (observed.sent + at for at in dead.failing)
     excused_tries = [tried for tried in observed.tries if first <= tried.at <= last]
@@ -194,6 +194,6 @@ def count_stuck_tries(observed: Observed, back: float) -> int:
 
     Returns 0 if they were too few, or too brief, to show that the workload is stuck.
     """
-    late = [at for at in controlled_failures(observed) if at >= back + SETTLE_SECONDS]
-    is_stuck = len(late) >= MIN_FAILURES and late[-1] - late[0] >= EVICTION_LIMIT
+    late = [at for at in list_controlled_failures(observed) if at >= back + SETTLE_SECONDS]
+    is_stuck = len(late) >= MIN_FAILURES and late[-1] - late[0] >= EVICTION_LIMIT_SECONDS
     return len(late) if is_stuck else 0

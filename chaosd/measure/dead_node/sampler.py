@@ -27,13 +27,13 @@ from chaosd.kill.measurement_plan import MeasurementPlan, Subject
 from chaosd.ledger.dead_node import HungCaller, HungCallers
 from chaosd.ledger.ledger import Intent, Verdict
 from chaosd.ledger.shown import Method, Shown
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.dial import StartThread
 from chaosd.measure.client.wire import Sockets
 from chaosd.measure.dead_node.lost_pods import DeadNodeSamples
 from chaosd.measure.dead_node.ports import FreshPorts
 from chaosd.measure.dead_node.rules import ROUTING_SECONDS, STUCK_SECONDS, count_stuck_tries
 from chaosd.measure.results import with_check
-from chaosd.measure.service.check import KillTimes, baseline_problem, odd_baseline
+from chaosd.measure.service.check import KillTimes, baseline_problem, why_odd_baseline
 from chaosd.measure.service.sampler import ServiceSampler
 from chaosd.measure.service.samples import (
     CALM_SECONDS,
@@ -55,7 +55,7 @@ class DeadNodeSampler(ServiceSampler):
         self._callers: list[CallerSamples] = []
 
     @override
-    def _begin_service(self, subject: Subject, start: Start) -> ServiceSamples:
+    def _begin_service(self, subject: Subject, start: StartThread) -> ServiceSamples:
         if subject.is_bystander:
             self._callers.append(CallerSamples(self._api, subject, start, self._sockets))
             return self._callers[-1]
@@ -146,7 +146,7 @@ class CallerSamples(ServiceSamples):
     # too, and so excuse the hang.
     controls_only_connect = True
 
-    def __init__(self, api: Api, subject: Subject, start: Start, sockets: Sockets) -> None:
+    def __init__(self, api: Api, subject: Subject, start: StartThread, sockets: Sockets) -> None:
         super().__init__(api, subject, None, start, sockets=sockets)
         self.others_back_at: float | None = None
         """Since when all workloads of the node have served again. The sampler sets it."""
@@ -194,7 +194,7 @@ class CallerSamples(ServiceSamples):
             return None
         # Failures prove nothing unless it served before the kill, and still has the same pods.
         baseline = observed.baseline
-        if baseline_problem(baseline, Method.PATH) or odd_baseline(baseline, Method.PATH):
+        if baseline_problem(baseline, Method.PATH) or why_odd_baseline(baseline, Method.PATH):
             return None
         if self.destination.pods.keys() != self._before or self._diverted:
             return None

@@ -36,15 +36,15 @@ from chaosd.ledger.shown import (
 from chaosd.ledger.worker import Hang
 from chaosd.measure.freeze.readiness import promised_seconds, suggest_probe
 from chaosd.measure.service.check import (
-    MAX_SNAPSHOT_GAP,
-    MAX_TRY_GAP,
+    MAX_SNAPSHOT_GAP_SECONDS,
+    MAX_TRY_GAP_SECONDS,
     MIN_FAILURES,
     Observed,
     baseline_problem,
-    controlled_failures,
     explain_failed_controls,
     is_too_short,
-    odd_answers,
+    list_controlled_failures,
+    why_odd_answers,
     with_overload,
     without_redirects,
 )
@@ -55,7 +55,7 @@ from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import Sample
 from chaosd.measure.why import Why, blame_service
 
-SLACK = 5.0
+SLACK_SECONDS = 5.0
 """Seconds on top of the tolerance. The kubelet, the EndpointSlice and kube-proxy each take a moment
 after a probe has failed, and the start of a freeze is known only to a few seconds."""
 _MAX_START_LAG = 5.0
@@ -81,7 +81,7 @@ class Hold(Struct, frozen=True):
     @property
     def limit(self) -> float:
         """The time from which callers must no longer fail."""
-        return self.began + self.tolerance + SLACK
+        return self.began + self.tolerance + SLACK_SECONDS
 
     @property
     def is_too_short(self) -> bool:
@@ -89,7 +89,7 @@ class Hold(Struct, frozen=True):
         return self.ended - self.began < self.tolerance - FREEZE_ROUNDING
 
 
-class Frozen(Struct, frozen=True):
+class FrozenContainer(Struct, frozen=True):
     """The ``container`` that was frozen, in one of ``replicas`` pods."""
 
     container: Container
@@ -117,7 +117,9 @@ class _Listing(Struct, frozen=True):
     """Whether the endpoints were read without a gap, until it left or thawed."""
 
 
-def evaluate_freeze(frozen: Frozen, hold: Hold, observed: Observed) -> tuple[ServiceCheck, Shown]:
+def evaluate_freeze(
+    frozen: FrozenContainer, hold: Hold, observed: Observed
+) -> tuple[ServiceCheck, Shown]:
     """Return whether the Service's callers were served during a freeze, and what else it showed."""
     serving = frozen.serving
     if serving.service:
@@ -139,7 +141,9 @@ def judge_hang(container: Container, hold: Hold) -> Hang:
     return Hang.UNNOTICED if container.liveness_probe else Hang.NO_PROBE
 
 
-def _evaluate_service(frozen: Frozen, hold: Hold, observed: Observed) -> tuple[ServiceCheck, Shown]:
+def _evaluate_service(
+    frozen: FrozenContainer, hold: Hold, observed: Observed
+) -> tuple[ServiceCheck, Shown]:
     """Judge the test requests, and whether the frozen pod left its Service in time."""
     hold = start_at_first_failure(hold, observed)
     listing = _find_listing(hold, observed)
@@ -204,7 +208,7 @@ def _find_listing(hold: Hold, observed: Observed) -> _Listing:
         if snapshot.at <= hold.thawed:
             listed_times.append(snapshot.at - snapshot.took)  # the answer may be as old as the read
     end = hold.thawed if left_at is None else min(left_at, hold.thawed)
-    is_unbroken = _has_no_gap([*listed_times, end], MAX_SNAPSHOT_GAP)
+    is_unbroken = _has_no_gap([*listed_times, end], MAX_SNAPSHOT_GAP_SECONDS)
     return _Listing(listed_times[-1], left_at, is_unbroken)
 
 
@@ -219,7 +223,7 @@ def _has_no_gap(times: Sequence[float], longest: float) -> bool:
 
 
 def _check_callers(
-    frozen: Frozen, hold: Hold, observed: Observed, listing: _Listing
+    frozen: FrozenContainer, hold: Hold, observed: Observed, listing: _Listing
 ) -> tuple[ServiceCheck, float | None]:
     """Decide whether callers were served. Also return until when they failed, if that is known."""
     route = frozen.route
@@ -241,7 +245,7 @@ def _check_callers(
     failures = [tried.at for tried in tries if tried.error]
     late_failures = [at for at in failures if at > hold.limit]
     # A failure counts only if chaosd could reach the API server and the other pods at that time.
-    counted = [at for at in controlled_failures(observed) if hold.began <= at <= hold.ended]
+    counted = [at for at in list_controlled_failures(observed) if hold.began <= at <= hold.ended]
     # Once the pod is out of its Service, single lost requests are not the freeze's.
     has_left_in_time = listing.left_at is not None and listing.left_at <= hold.limit
     has_only_strays = has_left_in_time and len(late_failures) < MIN_FAILURES
@@ -255,7 +259,9 @@ def _check_callers(
     # Some late failures didn't count, so they neither fail the workload nor let it pass.
     if late_failures and not has_only_strays and counted[-len(late_failures) :] != late_failures:
         return check.with_why(*explain_failed_controls(observed)), None
-    if not _has_no_gap([hold.began, *(tried.at for tried in tries), hold.ended], MAX_TRY_GAP):
+    if not _has_no_gap(
+        [hold.began, *(tried.at for tried in tries), hold.ended], MAX_TRY_GAP_SECONDS
+    ):
         return replace(check, why="chaosd's checks of it had gaps", was_slow=True), None
 
     check = replace(check, seconds=seconds)
@@ -263,7 +269,7 @@ def _check_callers(
         return check.with_why(*why), last_failure
     # If the pod didn't leave, enough successes must show that requests no longer reached it. Those
     # of the last seconds don't count: the frozen pod answers them after the thaw.
-    successes = sum(last_failure < tried.at < hold.ended - SLACK for tried in tries)
+    successes = sum(last_failure < tried.at < hold.ended - SLACK_SECONDS for tried in tries)
     has_clean_end = not late_failures and successes >= _REQUESTS_PER_POD * frozen.replicas
     has_spared_callers = has_only_strays or has_clean_end
     if unproven := _why_unproven(hold, last_failure, has_spared_callers=has_spared_callers):
@@ -272,14 +278,14 @@ def _check_callers(
 
 
 def _why_not_its_answers(
-    frozen: Frozen, baseline: Sequence[Sample], tries: Sequence[Sample]
+    frozen: FrozenContainer, baseline: Sequence[Sample], tries: Sequence[Sample]
 ) -> Why | None:
     """Say why something other than the application may have answered the tries."""
     # The container's own redirects hang while it is frozen, so they test it as well as a 2xx does.
     if frozen.is_serving:
         baseline = without_redirects(baseline, frozen.serving)
         tries = without_redirects(tries, frozen.serving)
-    return odd_answers(baseline, tries, frozen.route.method)
+    return why_odd_answers(baseline, tries, frozen.route.method)
 
 
 def _why_unproven(hold: Hold, last_failure: float, *, has_spared_callers: bool) -> str | None:
@@ -293,7 +299,7 @@ def _why_unproven(hold: Hold, last_failure: float, *, has_spared_callers: bool) 
     if has_spared_callers:
         return None
     # Requests failed until the end, so they might have gone on failing beyond the limit.
-    if hold.ended - last_failure < SLACK and hold.ended < hold.limit + SLACK:
+    if hold.ended - last_failure < SLACK_SECONDS and hold.ended < hold.limit + SLACK_SECONDS:
         return f"{lasted}, too little beyond the tolerance of {hold.tolerance:g} s to tell"
     return "too few requests reached the frozen pod to tell"
 
@@ -336,13 +342,13 @@ def _proven_request(route: Route, observed: Observed) -> Request | None:
     return route.request if route.method is Method.PATH and is_accepted else None
 
 
-def _stays_in_service(frozen: Frozen, pod: FrozenPod, request: Request | None) -> Weakness:
+def _stays_in_service(frozen: FrozenContainer, pod: FrozenPod, request: Request | None) -> Weakness:
     """Build the weakness of a pod that stayed too long. A suggested probe may send ``request``."""
     container = frozen.container
     # What the probe's settings promise doesn't excuse the stay. It shows whether the probe is only
     # too slow, or blind to a freeze.
     seconds = pod.held if pod.left_service is None else pod.left_service
-    is_blind = pod.promised is None or seconds > pod.promised + SLACK
+    is_blind = pod.promised is None or seconds > pod.promised + SLACK_SECONDS
     service, has_probe = frozen.serving.service, container.readiness_probe is not None
     seen = describe_stay(pod, service, container.name, has_probe=has_probe, is_blind=is_blind)
     fix = suggest_probe(

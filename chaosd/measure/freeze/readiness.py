@@ -12,8 +12,8 @@ from chaosd.evidence.fixes.patches import with_note, write_container_patch
 from chaosd.k8s.owner_values import is_path
 from chaosd.k8s.patches import Settings
 from chaosd.k8s.probe_timing import ProbeTiming
-from chaosd.measure.service.containers import Container, HealthCheck
-from chaosd.measure.service.new_probe import NEW_TIMEOUT, PEERS_FIRST, repeat_request
+from chaosd.measure.service.containers import Container, ContainerProbe
+from chaosd.measure.service.new_probe import NEW_PROBE_TIMEOUT_SECONDS, PEERS_FIRST, repeat_request
 from chaosd.measure.service.routes import Request
 
 _TIMINGS = ((5, 3), (3, 3), (2, 3), (2, 2), (1, 2))
@@ -27,7 +27,7 @@ _NEEDS_AN_ANSWER = (
 )
 
 
-def promised_seconds(probe: HealthCheck | None) -> float | None:
+def promised_seconds(probe: ContainerProbe | None) -> float | None:
     """Return the seconds after which a probe's settings say that it notices a frozen container.
 
     Returns None without a probe, and for a TCP probe: a frozen server still accepts connections.
@@ -76,7 +76,7 @@ def suggest_probe(
         timeout = liveness.timeout_seconds
     elif request:
         handler = repeat_request(request, port, container)
-        timeout = NEW_TIMEOUT
+        timeout = NEW_PROBE_TIMEOUT_SECONDS
     else:
         return _NEEDS_AN_ANSWER.format(name=container.name)
     # A probe has one handler, and a patch removes the old one only when it is set to null.
@@ -84,7 +84,7 @@ def suggest_probe(
     return _write_probe_patch(container, settings, timeout, tolerance)
 
 
-def _copy_handler(probe: HealthCheck) -> Settings | None:
+def _copy_handler(probe: ContainerProbe) -> Settings | None:
     """Return a probe's ``httpGet`` or ``grpc`` for a patch; None if it can't safely be copied."""
     if request := probe.http_get:
         # Headers can hold secrets, so none are copied, and the probe may fail without them.

@@ -22,9 +22,9 @@ from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Moments, ServiceCheck, Shown
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.dial import StartThread
 from chaosd.measure.client.wire import Sockets
-from chaosd.measure.freeze.check import Frozen, Hold, evaluate_freeze, judge_hang
+from chaosd.measure.freeze.check import FrozenContainer, Hold, evaluate_freeze, judge_hang
 from chaosd.measure.moments import service_moments
 from chaosd.measure.results import with_check
 from chaosd.measure.service.check import Observed, count_other_answers
@@ -49,7 +49,7 @@ class FreezeSampler(ServiceSampler):
     _samples: FreezeSamples | None = None  # stays None if its Service can't be read
 
     @override
-    def _begin_service(self, subject: Subject, start: Start) -> FreezeSamples:
+    def _begin_service(self, subject: Subject, start: StartThread) -> FreezeSamples:
         self._samples = FreezeSamples(self._api, subject, start, self._sockets)
         return self._samples
 
@@ -64,7 +64,7 @@ class FreezeSampler(ServiceSampler):
 class FreezeSamples(ServiceSamples):
     """Samples the Service until the freeze is over, whether or not the workload has recovered."""
 
-    def __init__(self, api: Api, subject: Subject, start: Start, sockets: Sockets) -> None:
+    def __init__(self, api: Api, subject: Subject, start: StartThread, sockets: Sockets) -> None:
         super().__init__(api, subject, None, start, sockets=sockets)
         self._patchable = read_patchable(api, self.pod)
         self._deleted_at = math.inf  # when the pod was first seen terminating or gone
@@ -136,7 +136,7 @@ class FreezeSamples(ServiceSamples):
         container = next((other for other in containers if other.name == name), Container(name))
         serving = self.serving
         is_only_container = self.pod.own_containers == (container,)
-        frozen = Frozen(
+        frozen = FrozenContainer(
             container=container,
             serving=serving,
             route=self.route,

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from chaosd.http import Deadline, describe_os_error
 from chaosd.ledger.shown import DoorCause
-from chaosd.measure.client.dial import LOCAL_ERRNOS, TIMEOUT
+from chaosd.measure.client.dial import LOCAL_ERRNOS, TRY_TIMEOUT
 from chaosd.measure.client.http1 import HttpConnection
 from chaosd.measure.client.proxy_errors import is_proxy_error
 from chaosd.measure.front_door.door import Door, NotChecked
@@ -77,19 +77,19 @@ class Caller:
         """
         if self.stop_reason:
             return None
-        deadline = Deadline(TIMEOUT)
+        deadline = Deadline(TRY_TIMEOUT)
         tls_host = self.door.host if self.port.tls else None
         address = next(self._addresses)
         try:
             with closing(HttpConnection(address, self.port.number, deadline, tls_host)) as http:
                 status = http.get(self.door.host_header(self.port), self.door.path, deadline)
                 tried = self._judge_answer(at, status, http.read_head(deadline))
-                if not tried.error and TIMEOUT - deadline.left > _SLOW_SECONDS:
+                if not tried.error and TRY_TIMEOUT - deadline.left > _SLOW_SECONDS:
                     self.slow_request_times.append(at)
                 body = http.discard_rest(deadline)
                 return replace(tried, is_from_proxy=is_proxy_error(status, body))
         except TimeoutError:
-            return Sample(at, f"no answer from {address} within {TIMEOUT:g} s")
+            return Sample(at, f"no answer from {address} within {TRY_TIMEOUT:g} s")
         except OSError as error:
             if error.errno in LOCAL_ERRNOS:  # chaosd's own trouble says nothing about the door
                 return None

@@ -20,7 +20,7 @@ from chaosd.calls import CallFailed
 from chaosd.k8s.pods import Pod
 from chaosd.kill.measurement_plan import DoorPlan, Subject
 from chaosd.ledger.shown import DoorCause, DoorResult, Method
-from chaosd.measure.client.dial import Dialer, Start
+from chaosd.measure.client.dial import Dialer, StartThread
 from chaosd.measure.front_door.advice import Evicted
 from chaosd.measure.front_door.caller import Caller, explain_baseline_failure
 from chaosd.measure.front_door.door import NotChecked
@@ -61,7 +61,7 @@ class DoorSamples:
         self._uids_before_kill: frozenset[str] = frozenset()
         self._stopped = Event()
 
-    def run(self, start: Start) -> None:
+    def run(self, start: StartThread) -> None:
         """Find the door, and call it until the test is over. ``start`` starts a thread."""
         try:
             self._sample(start)
@@ -91,7 +91,7 @@ class DoorSamples:
         if self._dialer:
             self._dialer.stop()
 
-    def _sample(self, start: Start) -> None:
+    def _sample(self, start: StartThread) -> None:
         """Find the door, start the requests, and follow the pods. Raises NotChecked, CallFailed."""
         api, plan, subject = self._api, self._plan, self._subject
         pod = read_pod_as_written(api, subject.workload.namespace, subject.pod)

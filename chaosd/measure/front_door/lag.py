@@ -10,7 +10,8 @@ results, which is stored with the kill:
 
 The last functions help to choose a fix. Times are seconds since the eviction, and a try has the
 time at which it was sent. Of N pods, the victim gets one request in N, so limits grow with N.
-``SPREAD`` is the 2 seconds that nodes may need to learn that a pod is going. No I/O here.
+``ENDPOINT_SPREAD_SECONDS`` is the 2 seconds that nodes may need to learn that a pod is going. No
+I/O here.
 """
 
 import math
@@ -21,11 +22,11 @@ from itertools import groupby, pairwise, takewhile
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.checks.front_door import MIN_TOGETHER, max_gap
+from chaosd.evidence.checks.front_door import MIN_TOGETHER, max_gap_seconds
 from chaosd.ledger.shown import DoorCause, DoorResult, Served
 from chaosd.measure.moments import group_failures
 from chaosd.measure.service.readiness_path import excuse_unready, may_say_unready
-from chaosd.measure.shutdown.check import SPREAD, Sample
+from chaosd.measure.shutdown.check import ENDPOINT_SPREAD_SECONDS, Sample
 from chaosd.text import several
 
 MAX_TAIL_SECONDS = 180.0
@@ -79,7 +80,7 @@ class Observed(Struct, frozen=True):
             return False
         is_near_sigterm = at <= self.sleep_seconds + _NEAR_STOP_SECONDS
         # The end is seen late, so this window begins earlier.
-        return is_near_sigterm or at >= ended_at - SPREAD - _NEAR_STOP_SECONDS
+        return is_near_sigterm or at >= ended_at - ENDPOINT_SPREAD_SECONDS - _NEAR_STOP_SECONDS
 
     @property
     def failures(self) -> list[Sample]:
@@ -88,7 +89,7 @@ class Observed(Struct, frozen=True):
     @property
     def serves_until(self) -> float:
         """The time before which the victim still served, and so caused no failure."""
-        wakes_at = self.sleep_seconds - SPREAD
+        wakes_at = self.sleep_seconds - ENDPOINT_SPREAD_SECONDS
         # A pod that ended sooner didn't sleep: a hook whose command is missing ends at once.
         has_slept = self.ended_at is None or self.ended_at >= wakes_at
         return wakes_at if has_slept else 0.0
@@ -206,7 +207,10 @@ def _why_not_the_victim(observed: Observed) -> str | None:
         if all(observed.is_at_stop(tried.at) for tried in failures):
             return f"{failed} as the pod stopped, too few to judge"
         return f"{failed}, which may be chance"
-    first, last = explained[0].at - SPREAD, explained[-1].at + SPREAD
+    first, last = (
+        explained[0].at - ENDPOINT_SPREAD_SECONDS,
+        explained[-1].at + ENDPOINT_SPREAD_SECONDS,
+    )
     if any(control.error and first <= control.at <= last for control in observed.controls):
         return "its other pods failed at the same time"
     return None
@@ -219,7 +223,7 @@ def _group_close_failures(observed: Observed, failures: Iterable[Sample]) -> lis
         # A refusal is about chaosd, and says nothing about the pod.
         if failure.status in REFUSALS:
             continue
-        if not groups or failure.at - groups[-1][-1].at > max_gap(observed.pods):
+        if not groups or failure.at - groups[-1][-1].at > max_gap_seconds(observed.pods):
             groups.append([])
         groups[-1].append(failure)
     return [group for group in groups if len(group) >= MIN_TOGETHER]
@@ -242,7 +246,7 @@ def _failures_of_victim(observed: Observed) -> list[Sample]:
     for group in _group_close_failures(observed, candidates):
         # A group that is both late and under a second long is a blip. A late start alone means
         # nothing: a proxy's retries can hide the first 20 s of a lag.
-        is_late = group[0].at > (observed.ended_at or 0.0) + max_gap(observed.pods)
+        is_late = group[0].at > (observed.ended_at or 0.0) + max_gap_seconds(observed.pods)
         if not (is_late and group[-1].at - group[0].at < 1):
             explained += group
     return explained
@@ -283,7 +287,8 @@ def find_clues(observed: Observed) -> Clues:
     at_stop = list(takewhile(lambda failure: observed.is_at_stop(failure.at), failures))
     ready_at = math.inf if observed.successor_ready_at is None else observed.successor_ready_at
     has_failed_with_successor = any(
-        group[0].at <= ready_at + SPREAD + max_gap(observed.pods) and group[-1].at >= ready_at
+        group[0].at <= ready_at + ENDPOINT_SPREAD_SECONDS + max_gap_seconds(observed.pods)
+        and group[-1].at >= ready_at
         for group in _group_close_failures(observed, failures)
     )
     return Clues(len(at_stop), has_failed_with_successor)

@@ -23,7 +23,7 @@ from chaosd.kill.admission import MAX_LATE
 from chaosd.kill.measurement_plan import BASELINE, DoorPlan, MeasurementPlan
 from chaosd.ledger.ledger import Intent, Result
 from chaosd.ledger.shown import DoorCause, Served, Shown
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.dial import StartThread
 from chaosd.measure.front_door.advice import with_front_door
 from chaosd.measure.front_door.door_samples import DoorSamples
 from chaosd.measure.service.sampler import ServiceSampler
@@ -53,7 +53,7 @@ class FrontDoorSampler(ServiceSampler):
         self._is_service_done = False
 
     @override
-    def begin(self, start: Start, due: float) -> None:
+    def begin(self, start: StartThread, due: float) -> None:
         self._baseline_deadline = due + extra_baseline_seconds(self._plan)
         start(partial(self._door.run, start))
         super().begin(start, due)

@@ -44,7 +44,7 @@ from chaosd.measure.front_door.ways import (
 )
 from chaosd.measure.service.containers import TLS, ServingPod
 from chaosd.measure.service.destination import Destination, describe_read_failure
-from chaosd.measure.service.services import SERVICE, Service, ServiceSlice
+from chaosd.measure.service.services import SERVICE_NAME_LABEL, Service, ServiceSlice
 
 _MAX_ROUTES = 20
 """How many routes, or Services, may lead to one workload. Anybody in its namespace can add more."""
@@ -285,7 +285,9 @@ def _read_ports(api: Api, namespace: str, addresses: tuple[str, ...], pod_port: 
         return []
     # A targetPort is often a name. Only the endpoints have its number, under the name of the
     # Service's port.
-    pages = api.pages(ENDPOINT_SLICES, namespace, ServiceSlice, labels=f"{SERVICE}={service.name}")
+    pages = api.pages(
+        ENDPOINT_SLICES, namespace, ServiceSlice, labels=f"{SERVICE_NAME_LABEL}={service.name}"
+    )
     names: set[str] = set()
     for endpoints in islice(chain.from_iterable(pages), _MAX_READ_FOR_PORT):
         names.update(port.name or "" for port in endpoints.ports or () if port.port == pod_port)

@@ -28,7 +28,7 @@ from chaosd.ledger.ledger import KEEP, Intent, Victim
 from chaosd.ledger.rules import Refusal, note_shown
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.store import LedgerUnusable
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.dial import StartThread
 from chaosd.measure.kubernetes_api.reader import TIMEOUT, ApiReader
 from chaosd.measure.kubernetes_api.servers import plan_reads
 from chaosd.measure.kubernetes_api.stalls import Answer, Read, sum_up_reads
@@ -56,7 +56,7 @@ class ApiMeter:
         reads: ClusterClient,
         etcd: EtcdClusters,
         new_reader: Callable[[], ApiReader],
-        start: Start,
+        start: StartThread,
         sleep: Callable[[float], None],
     ) -> None:
         self._context = context

@@ -9,7 +9,7 @@ from itertools import pairwise
 
 from chaosd.actions import CheckName
 from chaosd.kill.measurement_plan import MeasurementPlan
-from chaosd.measure.client.dial import EVERY, TIMEOUT, Dialer
+from chaosd.measure.client.dial import SECONDS_BETWEEN_TRIES, TRY_TIMEOUT, Dialer
 from chaosd.measure.service.noise import is_hopeless
 from chaosd.measure.shutdown.check import Sample
 
@@ -34,7 +34,10 @@ def time_slowest_answer(tries: Sequence[Sample], durations: Mapping[float, float
 
     Such a stop leaves a gap in the ``tries``.
     """
-    gaps = ((earlier.at, later.at - earlier.at - 2 * EVERY) for earlier, later in pairwise(tries))
+    gaps = (
+        (earlier.at, later.at - earlier.at - 2 * SECONDS_BETWEEN_TRIES)
+        for earlier, later in pairwise(tries)
+    )
     stops = [(since, seconds) for since, seconds in gaps if seconds > 0]
     own = (
         took - sum(seconds for since, seconds in stops if began <= since < began + took)
@@ -83,4 +86,4 @@ class NoisyBaseline:
         self._has_ended = True
         slowest = time_slowest_answer(self._dialer.tries(), self._dialer.durations())
         derived = round(_TIMEOUT_FACTOR * slowest, 1)
-        self._dialer.timeout = min(max(TIMEOUT, derived), _MAX_TIMEOUT)
+        self._dialer.timeout = min(max(TRY_TIMEOUT, derived), _MAX_TIMEOUT)

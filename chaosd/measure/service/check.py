@@ -21,7 +21,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.figures import in_seconds
-from chaosd.evidence.limits import CRASH_LIMIT, EVICTION_LIMIT
+from chaosd.evidence.limits import CRASH_LIMIT_SECONDS, EVICTION_LIMIT_SECONDS
 from chaosd.evidence.noise_rule import NoiseVerdict, judge_noise
 from chaosd.ledger.noise import Noise
 from chaosd.ledger.proxied import Reach
@@ -30,20 +30,20 @@ from chaosd.measure.service.containers import HTTP2_ONLY
 from chaosd.measure.service.readiness_path import Senders, may_say_unready
 from chaosd.measure.service.routes import Route
 from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import SPREAD, EndpointSnapshot, Sample
+from chaosd.measure.shutdown.check import ENDPOINT_SPREAD_SECONDS, EndpointSnapshot, Sample
 from chaosd.measure.why import Why, blame_path, blame_service
 from chaosd.text import several
 
 MAX_CHECK_SECONDS = 60.0
 """For how many seconds after a kill the Service is tried, at most."""
 _MIN_BASELINE_TRIES = 3  # tries
-IN_FLIGHT = 0.25  # seconds: a try that began so shortly before the kill may have met it
+IN_FLIGHT_SECONDS = 0.25  # seconds: a try that began so shortly before the kill may have met it
 MIN_FAILURES = 3
 """Fewer are single lost requests, however far apart."""
 _MAX_GAP_IN_RUN = 3.0
 """Failures up to so many seconds apart belong together: few tries may reach the pod that fails."""
-MAX_TRY_GAP = 1.0  # seconds between two tries: a longer one could hide an outage
-MAX_SNAPSHOT_GAP = 3.0  # the same between two reads of the endpoints: no pod starts faster
+MAX_TRY_GAP_SECONDS = 1.0  # seconds between two tries: a longer one could hide an outage
+MAX_SNAPSHOT_GAP_SECONDS = 3.0  # the same between two reads of the endpoints: no pod starts faster
 ENDPOINTS_UNREAD = "its endpoints could not always be read"
 BRIEFLY_EMPTY = "it had no serving endpoint for a moment"
 _MAX_CONTROL_READ = 1.0  # seconds for a read that shows that chaosd's own network worked
@@ -64,8 +64,8 @@ class Limit(Struct, frozen=True):
     near: float
 
 
-_EVICTION = Limit(EVICTION_LIMIT, 0.7)
-_CRASH = Limit(CRASH_LIMIT, 2.3)
+_EVICTION = Limit(EVICTION_LIMIT_SECONDS, 0.7)
+_CRASH = Limit(CRASH_LIMIT_SECONDS, 2.3)
 """A crash always loses requests in flight, and the kubelet removes the pod within a second."""
 
 
@@ -112,11 +112,11 @@ class Observed(Struct, frozen=True):
     def baseline(self) -> list[Sample]:
         if self.has_given_up:
             return list(self.tries)
-        return [tried for tried in self.tries if tried.at < self.sent - IN_FLIGHT]
+        return [tried for tried in self.tries if tried.at < self.sent - IN_FLIGHT_SECONDS]
 
     @property
     def during(self) -> list[Sample]:
-        return [tried for tried in self.tries if tried.at >= self.sent - IN_FLIGHT]
+        return [tried for tried in self.tries if tried.at >= self.sent - IN_FLIGHT_SECONDS]
 
     @property
     def went_wrong(self) -> list[Sample]:
@@ -145,7 +145,7 @@ class Observed(Struct, frozen=True):
         ``ends`` has each eviction, and when its pod had ended. It is empty unless the tries were of
         a readiness path.
         """
-        stops = [(kill.sent - IN_FLIGHT, ended) for kill, ended in ends]
+        stops = [(kill.sent - IN_FLIGHT_SECONDS, ended) for kill, ended in ends]
         tries = senders.attribute(self.tries, stops)
         excused = [tried.at for tried in tries if tried.is_excused]
         if excused and any(
@@ -181,7 +181,7 @@ def check_service(
         return _check_by_endpoints(check, serving, observed)
     check = count_other_answers(_check_by_tries(check, serving, observed), observed)
     check = _allow_for_noise(check, observed)
-    outage = longest_outage(observed)
+    outage = find_longest_outage(observed)
     if check.served is Served.NO or outage is None:
         return check
     began, seconds = outage
@@ -213,7 +213,7 @@ def _check_by_tries(check: ServiceCheck, serving: Serving, observed: Observed) -
     if why := baseline_problem(observed.baseline, check.method):
         return replace(_not_measured(check, *why), was_slow=is_too_short(observed.baseline))
     failures = [tried.at for tried in observed.during if tried.error]
-    counted = controlled_failures(observed)
+    counted = list_controlled_failures(observed)
     seconds, certain = _measure_failures(counted, observed)
     check = replace(
         check, tries=len(observed.during), failed=len(counted), seconds=round(seconds, 1)
@@ -245,7 +245,7 @@ def _allow_for_noise(check: ServiceCheck, observed: Observed) -> ServiceCheck:
     noise = observed.noise
     verdict = judge_noise(noise, observed.limit.near)
     if noise.is_seen and check.tries:
-        more = sum(tried.at >= observed.sent - IN_FLIGHT for tried in observed.noisy_tries)
+        more = sum(tried.at >= observed.sent - IN_FLIGHT_SECONDS for tried in observed.noisy_tries)
         check = replace(
             check, noise=noise, tries=check.tries + more, unexplained=check.unexplained + more
         )
@@ -306,7 +306,7 @@ def with_node_local_cause(
 
 def _pass_if_answered(check: ServiceCheck, serving: Serving, observed: Observed) -> ServiceCheck:
     """Pass a check without failures. Answers that aren't 2xx show no more than connections do."""
-    why = odd_baseline(observed.baseline, check.method)
+    why = why_odd_baseline(observed.baseline, check.method)
     only_redirects = not _odd_statuses(without_redirects(observed.baseline, serving))
     if why and (check.method is not Method.PATH or only_redirects):
         if check.proxied:
@@ -351,7 +351,10 @@ def count_other_answers(check: ServiceCheck, observed: Observed) -> ServiceCheck
 
 
 def _is_while_leaving(at: float, observed: Observed) -> bool:
-    return any(kill.sent - IN_FLIGHT <= at <= kill.known + SPREAD for kill in observed.kills)
+    return any(
+        kill.sent - IN_FLIGHT_SECONDS <= at <= kill.known + ENDPOINT_SPREAD_SECONDS
+        for kill in observed.kills
+    )
 
 
 def without_redirects(tries: Sequence[Sample], serving: Serving) -> list[Sample]:
@@ -360,15 +363,15 @@ def without_redirects(tries: Sequence[Sample], serving: Serving) -> list[Sample]
     return [tried for tried in tries if has_proxy or tried.status not in _REDIRECTS]
 
 
-def refusals(tries: Sequence[Sample]) -> list[Sample]:
+def list_refusals(tries: Sequence[Sample]) -> list[Sample]:
     """List the requests that the server refused with a 4xx, which includes its rate limit."""
     return [tried for tried in tries if tried.status in CLIENT_ERRORS]
 
 
 def baseline_problem(baseline: Sequence[Sample], method: Method | None) -> Why | None:
     """Say why the baseline makes later tries meaningless; None if it is good."""
-    if method is Method.PATH and (refused := refusals(baseline)):
-        return odd_baseline(refused, method)
+    if method is Method.PATH and (refused := list_refusals(baseline)):
+        return why_odd_baseline(refused, method)
     if failed := next((tried for tried in baseline if tried.error), None):
         return Why(f"it failed before the kill, too ({failed.error})")
     if is_too_short(baseline):
@@ -376,7 +379,7 @@ def baseline_problem(baseline: Sequence[Sample], method: Method | None) -> Why |
     return None
 
 
-def odd_baseline(baseline: Sequence[Sample], method: Method | None) -> Why | None:
+def why_odd_baseline(baseline: Sequence[Sample], method: Method | None) -> Why | None:
     """Say so if an answer before the kill was not 2xx. A proxy gives those without the program."""
     if not (statuses := _odd_statuses(baseline)):
         return None
@@ -387,14 +390,14 @@ def odd_baseline(baseline: Sequence[Sample], method: Method | None) -> Why | Non
     return Why(f"the probe's path {problem}", CheckCause.TEMPORARY_ERROR if is_temporary else None)
 
 
-def odd_answers(
+def why_odd_answers(
     baseline: Sequence[Sample], later: Sequence[Sample], method: Method | None
 ) -> Why | None:
     """Say why answers that were no failures still don't show that the program served.
 
     They accuse nobody: a rate limit answers 429 to chaosd's own requests.
     """
-    if why := odd_baseline(baseline, method):
+    if why := why_odd_baseline(baseline, method):
         return why
     odd = [tried for tried in later if tried.status and not (tried.error or tried.is_served)]
     return _describe_answers(odd) if len(odd) >= MIN_FAILURES else None
@@ -447,7 +450,7 @@ def allow_for_failover(check: ServiceCheck, serving: Serving, observed: Observed
     return replace(_not_measured(check, why), is_failover=True)
 
 
-def controlled_failures(observed: Observed) -> list[float]:
+def list_controlled_failures(observed: Observed) -> list[float]:
     """List the times of failures during which the API server and untouched pods were reachable."""
     quick = [snapshot.at for snapshot in observed.snapshots if snapshot.took <= _MAX_CONTROL_READ]
     control_failures = _unanswered_controls(observed)
@@ -469,7 +472,7 @@ def _unanswered_controls(observed: Observed) -> list[float]:
     An error from the pod itself proves the network. Controls that never worked before the kill
     prove nothing: under strict mTLS, a pod takes requests only through its Service.
     """
-    before = [tried for tried in observed.controls if tried.at < observed.sent - IN_FLIGHT]
+    before = [tried for tried in observed.controls if tried.at < observed.sent - IN_FLIGHT_SECONDS]
     if len(before) >= _MIN_BASELINE_TRIES and all(tried.error for tried in before):
         return []
     return sorted(tried.at for tried in observed.controls if tried.error and not tried.turned_away)
@@ -502,14 +505,14 @@ def _measure_failures(failures: Sequence[float], observed: Observed) -> tuple[fl
 
 def find_over_limit(observed: Observed) -> float | None:
     """Return when the samples first showed a failure beyond the limit; None if they never did."""
-    failures = controlled_failures(observed)
+    failures = list_controlled_failures(observed)
     snapshots = observed.snapshots
 
     def have_tries_failed(last: int) -> bool:
         return _measure_failures(failures[: last + 1], observed)[1]
 
     def has_outage(last: int) -> bool:
-        return longest_outage(replace(observed, snapshots=snapshots[: last + 1])) is not None
+        return find_longest_outage(replace(observed, snapshots=snapshots[: last + 1])) is not None
 
     by_tries = failures[bisect_left(range(len(failures)), 1, key=have_tries_failed) :]
     by_endpoints = snapshots[bisect_left(range(len(snapshots)), 1, key=has_outage) :]
@@ -521,18 +524,18 @@ def _is_covered(observed: Observed) -> bool:
     last = observed.kills[-1].known + MAX_CHECK_SECONDS
     end = last if observed.recovered_at is None else min(observed.recovered_at, last)
     times = [observed.sent, *(tried.at for tried in observed.during if tried.at < end), end]
-    return all(later - earlier <= MAX_TRY_GAP for earlier, later in pairwise(times))
+    return all(later - earlier <= MAX_TRY_GAP_SECONDS for earlier, later in pairwise(times))
 
 
 def count_lost_at_stop(observed: Observed) -> int:
     """How many tries failed while evicted pods were leaving their Service."""
     hung = {tried.at for tried in observed.during if tried.has_hung and observed.is_overloaded}
-    failures = (at for at in controlled_failures(observed) if at not in hung)
+    failures = (at for at in list_controlled_failures(observed) if at not in hung)
     return sum(_is_while_leaving(at, observed) for at in failures)
 
 
 def _check_by_endpoints(check: ServiceCheck, serving: Serving, observed: Observed) -> ServiceCheck:
-    if outage := longest_outage(observed):
+    if outage := find_longest_outage(observed):
         return replace(check, served=Served.NO, seconds=round(outage[1], 1))
     if was_ever_empty(observed):
         return _not_measured(check, BRIEFLY_EMPTY)
@@ -544,7 +547,7 @@ def was_ever_empty(observed: Observed) -> bool:
     return any(not each.serving for each in observed.snapshots if each.at >= observed.sent)
 
 
-def longest_outage(observed: Observed) -> tuple[float, float] | None:
+def find_longest_outage(observed: Observed) -> tuple[float, float] | None:
     """Find the longest time without a serving endpoint, as (start, minimum seconds).
 
     Returns None if it is under the limit, or if there was an outage before the kill.
@@ -570,7 +573,7 @@ def longest_outage(observed: Observed) -> tuple[float, float] | None:
 def has_gap_in_reads(times: Sequence[float], killed: float) -> bool:
     """Whether a pod could have come and gone unseen. After a kill, reads slow down on purpose."""
     return any(
-        later - earlier > MAX_SNAPSHOT_GAP + max(0.0, later - killed) / 10
+        later - earlier > MAX_SNAPSHOT_GAP_SECONDS + max(0.0, later - killed) / 10
         for earlier, later in pairwise(times)
     )
 

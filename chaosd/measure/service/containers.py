@@ -60,7 +60,7 @@ class ProbeHeaders(Struct, frozen=True):
         return {"httpHeaders": headers} if headers else {}
 
 
-class CheckedPort(Record, frozen=True):
+class ProbeHandler(Record, frozen=True):
     """The port, by number or name, that a kubelet's probe checks. Its ``host`` gets no traffic."""
 
     port: int | str = 0
@@ -90,10 +90,10 @@ class Exec(Record, frozen=True):
     command: tuple[str, ...] | None = None
 
 
-class HealthCheck(Record, frozen=True):
-    http_get: CheckedPort | None = None
-    grpc: CheckedPort | None = None
-    tcp_socket: CheckedPort | None = None
+class ContainerProbe(Record, frozen=True):
+    http_get: ProbeHandler | None = None
+    grpc: ProbeHandler | None = None
+    tcp_socket: ProbeHandler | None = None
     exec: Exec | None = None
     period_seconds: int = 10
     timeout_seconds: int = 1
@@ -129,9 +129,9 @@ class Lifecycle(Record, frozen=True):
 
 class Container(k8s_pods.Container, frozen=True):
     ports: tuple[ContainerPort, ...] | None = None
-    readiness_probe: HealthCheck | None = None
-    liveness_probe: HealthCheck | None = None
-    startup_probe: HealthCheck | None = None
+    readiness_probe: ContainerProbe | None = None
+    liveness_probe: ContainerProbe | None = None
+    startup_probe: ContainerProbe | None = None
     lifecycle: Lifecycle | None = None
 
     @property
@@ -139,12 +139,12 @@ class Container(k8s_pods.Container, frozen=True):
         return self.lifecycle.pre_stop if self.lifecycle else None
 
     @property
-    def gates(self) -> list[HealthCheck]:
+    def gates(self) -> list[ContainerProbe]:
         """The probes that have to pass before it is Ready."""
         return [probe for probe in (self.readiness_probe, self.startup_probe) if probe]
 
     @property
-    def probes(self) -> list[HealthCheck]:
+    def probes(self) -> list[ContainerProbe]:
         return [*self.gates, *filter(None, [self.liveness_probe])]
 
     @property
@@ -161,23 +161,23 @@ class Container(k8s_pods.Container, frozen=True):
         checks = (probe.http_get or probe.grpc or probe.tcp_socket for probe in self.probes)
         return {port for check in checks for port in self._ports_checked(check)}
 
-    def http_probes_at(self, ports: Set[int]) -> list[CheckedPort]:
+    def http_probes_at(self, ports: Set[int]) -> list[ProbeHandler]:
         """The requests that the kubelet keeps sending to these ports, for readiness first."""
         probes = (self.readiness_probe, self.liveness_probe)
         requests = (probe.http_get for probe in probes if probe and probe.http_get)
         return [get for get in requests if not ports.isdisjoint(self._ports_checked(get))]
 
-    def startup_requests(self) -> dict[int, CheckedPort]:
+    def startup_requests(self) -> dict[int, ProbeHandler]:
         """The HTTP request of its startup probe, by port."""
         request = self.startup_probe.http_get if self.startup_probe else None
         return dict.fromkeys(self._ports_checked(request), request) if request else {}
 
-    def requests_at(self, ports: Set[int]) -> list[CheckedPort]:
+    def requests_at(self, ports: Set[int]) -> list[ProbeHandler]:
         """Like :meth:`http_probes_at`, and last the startup probe's, which may cost more."""
         at_startup = (get for port, get in self.startup_requests().items() if port in ports)
         return [*self.http_probes_at(ports), *at_startup]
 
-    def _ports_checked(self, check: CheckedPort | None) -> list[int]:
+    def _ports_checked(self, check: ProbeHandler | None) -> list[int]:
         """The port that a probe refers to, by number or by name; empty if there is none."""
         if check is None:
             return []
@@ -185,7 +185,7 @@ class Container(k8s_pods.Container, frozen=True):
             return [check.port]
         return [port.container_port for port in self.ports or () if port.name == check.port]
 
-    def http_probes(self) -> dict[int, CheckedPort]:
+    def http_probes(self) -> dict[int, ProbeHandler]:
         """The HTTP requests that the kubelet sends, by port. The readiness probe's wins."""
         probes = (self.liveness_probe, self.readiness_probe)
         requests = (probe.http_get for probe in probes if probe and probe.http_get)

@@ -21,9 +21,9 @@ from chaosd.ledger.shown import CheckCause, Method
 from chaosd.measure.front_door.listing import read_routed_ports
 from chaosd.measure.service.barrier import Barrier, Callee, read_barrier
 from chaosd.measure.service.containers import ServingPod
-from chaosd.measure.service.routes import Route, describe_change, route_of, why_not_dialed
-from chaosd.measure.service.services import SERVICE, Endpoint, Service, ServiceSlice
-from chaosd.measure.service.serving import serving
+from chaosd.measure.service.routes import Route, choose_route, describe_change, why_not_dialed
+from chaosd.measure.service.services import SERVICE_NAME_LABEL, Endpoint, Service, ServiceSlice
+from chaosd.measure.service.serving import choose_serving
 from chaosd.measure.service.siblings import Siblings
 from chaosd.measure.why import NOT_OPTED_IN, REMOTE, Why, blame_service
 
@@ -59,7 +59,7 @@ class Destination:
         self._pod = pod
         self.siblings = Siblings(api, subject)
         read_routes = partial(read_routed_ports, api, pod.namespace)
-        self.serving = serving(
+        self.serving = choose_serving(
             pod, self._list_slices(""), self._list_services(), subject, read_routes
         )
         if subject.is_remote:
@@ -97,7 +97,7 @@ class Destination:
 
     def _list_slices(self, service: str) -> Iterator[ServiceSlice]:
         """List the EndpointSlices of a Service, or of the whole namespace for ""."""
-        labels = f"{SERVICE}={service}" if service else ""
+        labels = f"{SERVICE_NAME_LABEL}={service}" if service else ""
         for page in self._api.pages(
             ENDPOINT_SLICES, self._namespace, ServiceSlice, labels=labels, limit=_SLICES_PER_PAGE
         ):
@@ -156,7 +156,9 @@ class Destination:
             return Route.unused(why)
         if misrouted := self._why_not_dialed(self._service):
             return Route.unused(misrouted)
-        route = route_of(self._subject, served, self._service, self.endpoints, self._known.values())
+        route = choose_route(
+            self._subject, served, self._service, self.endpoints, self._known.values()
+        )
         self._needs_consent |= route.method is not Method.ENDPOINTS
         return route
 

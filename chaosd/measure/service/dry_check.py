@@ -10,9 +10,9 @@ from chaosd.evidence.noise_rule import hides_limit
 from chaosd.kill.measurement_plan import BASELINE, Subject
 from chaosd.ledger.request_path import quotable_path
 from chaosd.ledger.shown import Method
-from chaosd.measure.client.dial import TIMEOUT, Start
+from chaosd.measure.client.dial import TRY_TIMEOUT, StartThread
 from chaosd.measure.service.baseline import LONG_BASELINE
-from chaosd.measure.service.check import baseline_problem, odd_baseline
+from chaosd.measure.service.check import baseline_problem, why_odd_baseline
 from chaosd.measure.service.samples import ServiceSamples
 from chaosd.measure.shutdown.check import Sample
 from chaosd.measure.timing import pause_after
@@ -39,13 +39,13 @@ class DryCheck(Struct, frozen=True, rename="camel"):
     is_health_check: bool
 
 
-def run_dry_check(api: Api, subject: Subject, start: Start) -> DryCheck:
+def run_dry_check(api: Api, subject: Subject, start: StartThread) -> DryCheck:
     """Send what precedes a kill, for at most about 20 seconds. Raises CallFailed."""
     clock = api.clock
     samples = ServiceSamples(api, subject, None, start, longest_baseline=LONG_BASELINE)
     began = clock.boot()
     try:
-        while samples.is_dialing and (passed := clock.boot() - began) < LONG_BASELINE + TIMEOUT:
+        while samples.is_dialing and (passed := clock.boot() - began) < LONG_BASELINE + TRY_TIMEOUT:
             samples.give_up_if_failing()
             samples.take_snapshot()
             if samples.recheck_due <= clock.boot():
@@ -89,7 +89,7 @@ def _find_problem(samples: ServiceSamples, tries: list[Sample]) -> str | None:
         if hides_limit(noise, len(tries)):
             return "so many errors could hide an outage"
         tries = [tried for tried in tries if not tried.may_be_noise]
-    if why := odd_baseline([tried for tried in tries if not tried.error], route.method):
+    if why := why_odd_baseline([tried for tried in tries if not tried.error], route.method):
         return why.text
     if why := baseline_problem(tries, route.method):
         return why.text if why.cause else destination.unread or _name_failure(samples, tries)

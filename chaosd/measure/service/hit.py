@@ -5,7 +5,7 @@
 
 from msgspec.structs import replace
 
-from chaosd.evidence.limits import STOP_LIMIT
+from chaosd.evidence.limits import PROXY_STOP_LIMIT_SECONDS
 from chaosd.ledger.proxied import Alternative, HitContainer, HitRole
 from chaosd.ledger.shown import Shown
 from chaosd.measure.service.application import is_annotated
@@ -55,4 +55,4 @@ def _may_outlive(pod: ServingPod, listener: str, other: str) -> bool:
     )
     if order.proxy_sleep is None or order.application_sleep is None:
         return order.application_sleep == 0
-    return order.proxy_sleep - order.application_sleep > STOP_LIMIT
+    return order.proxy_sleep - order.application_sleep > PROXY_STOP_LIMIT_SECONDS

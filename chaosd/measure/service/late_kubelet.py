@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from chaosd.evidence.figures import in_seconds
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.shown import CheckCause, Served, ServiceCheck
-from chaosd.measure.service.check import MIN_FAILURES, Observed, longest_outage
+from chaosd.measure.service.check import MIN_FAILURES, Observed, find_longest_outage
 
 _USUAL_DELAY = 1.0
 """Seconds that the limit of a crash allows the kubelet."""
@@ -59,7 +59,9 @@ def allow_for_late_kubelet(
         return check
     delay = unreported_until - min(failures[0], observed.kills[0].known)
     due = unreported_until - _USUAL_DELAY + observed.limit.seconds
-    fails_anyway = sum(at >= due for at in failures) >= MIN_FAILURES or longest_outage(observed)
+    fails_anyway = sum(at >= due for at in failures) >= MIN_FAILURES or find_longest_outage(
+        observed
+    )
     if delay <= _USUAL_DELAY or fails_anyway:
         return check
     why = (

@@ -4,7 +4,7 @@ from chaosd.k8s.patches import Settings
 from chaosd.measure.service.containers import Container, ProbeHeaders, ServingPod
 from chaosd.measure.service.routes import Request
 
-NEW_TIMEOUT = 2
+NEW_PROBE_TIMEOUT_SECONDS = 2
 """Seconds. The Service check's requests were answered within as long."""
 PEERS_FIRST = (
     "If its pods must find each other before they are Ready, first set publishNotReadyAddresses on"

@@ -115,7 +115,7 @@ class Route(Struct, frozen=True):
         return cls(why=why.text, cause=why.cause)
 
 
-def route_of(
+def choose_route(
     subject: Subject,
     served: Serving,
     service: Service,

@@ -12,7 +12,7 @@ from chaosd.k8s.data import keeps_data
 from chaosd.kill.measurement_plan import MeasurementPlan, Subject
 from chaosd.ledger.ledger import Intent, Verdict
 from chaosd.ledger.shown import Moments, Served, ServiceCheck, Shown
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.dial import StartThread
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.moments import with_listing
 from chaosd.measure.results import merge, with_check, with_grace, with_lost_tries
@@ -27,7 +27,7 @@ from chaosd.measure.shutdown.advice import fit_advice
 from chaosd.measure.shutdown.crash_samples import CrashSamples
 from chaosd.measure.shutdown.end_samples import EndSamples
 from chaosd.measure.shutdown.failed_hooks import with_failed_sleeps
-from chaosd.measure.shutdown.holders import InFlight
+from chaosd.measure.shutdown.holders import InFlightSamples
 from chaosd.measure.shutdown.samples import ShutdownSamples
 from chaosd.measure.timing import pause_after, to_boot
 from chaosd.measure.traffic.watch import HitService
@@ -45,10 +45,10 @@ class ServiceSampler:
         self._shutdown: ShutdownSamples | None = None
         self._crash: CrashSamples | None = None
         self._end: EndSamples | None = None
-        self._in_flight: InFlight | None = None
+        self._in_flight: InFlightSamples | None = None
         self._patchable = Patchable()
 
-    def begin(self, start: Start, due: float) -> None:
+    def begin(self, start: StartThread, due: float) -> None:
         """Find each workload's Service, and begin to try it. The kill is ``due`` then."""
         for subject in self._plan.subjects:
             try:
@@ -71,9 +71,11 @@ class ServiceSampler:
             serving = self._services[0].serving
             worker = serving.shape.application if serving.worker else None
             self._end = EndSamples(self._api, self._services[0].pod, worker=worker)
-            self._in_flight = InFlight(self._services[0], self._plan, due, self._api.clock, start)
+            self._in_flight = InFlightSamples(
+                self._services[0], self._plan, due, self._api.clock, start
+            )
 
-    def _begin_service(self, subject: Subject, start: Start) -> ServiceSamples:
+    def _begin_service(self, subject: Subject, start: StartThread) -> ServiceSamples:
         victim = self._plan.victim
         node = victim.name if victim.kind == "Node" else None
         return ServiceSamples(

@@ -12,24 +12,24 @@ from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.ledger import Intent, Step, StepState, Verdict
 from chaosd.ledger.request_path import quotable_path
 from chaosd.ledger.shown import CheckCause, Method, Moments, Served, ServiceCheck
-from chaosd.measure.client.dial import TIMEOUT, Dialer, Start
+from chaosd.measure.client.dial import TRY_TIMEOUT, Dialer, StartThread
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.moments import service_moments
 from chaosd.measure.service.application_port import ApplicationPort
 from chaosd.measure.service.baseline import NoisyBaseline
 from chaosd.measure.service.check import (
     FAILOVER_SECONDS,
-    IN_FLIGHT,
+    IN_FLIGHT_SECONDS,
     MAX_CHECK_SECONDS,
     KillTimes,
     Observed,
     allow_for_failover,
     check_service,
+    find_longest_outage,
     is_near_limit,
     is_too_short,
-    longest_outage,
-    odd_baseline,
-    refusals,
+    list_refusals,
+    why_odd_baseline,
     with_node_local_cause,
     with_ports,
 )
@@ -79,7 +79,7 @@ class ServiceSamples:
         api: Api,
         subject: Subject,
         node: str | None,
-        start: Start,
+        start: StartThread,
         *,
         connects: bool = False,
         sockets: Sockets = SYSTEM_SOCKETS,
@@ -124,7 +124,7 @@ class ServiceSamples:
         """Whether a try failed before the kill."""
         self.done = False
 
-    def _start_dialer(self, start: Start) -> Dialer:
+    def _start_dialer(self, start: StartThread) -> Dialer:
         destination = self.destination
         dialer = Dialer(
             destination.route,
@@ -274,7 +274,7 @@ class ServiceSamples:
         if self._baseline:
             self._baseline.update(self._clock.boot())
         is_owners = self.route.method is Method.PATH
-        if self.first_error or (is_owners and refusals(self._dialer.tries())):
+        if self.first_error or (is_owners and list_refusals(self._dialer.tries())):
             self.has_given_up = True
             self.stop()
         elif self.route.request and self.route.method is Method.PROBE_PATH:
@@ -282,8 +282,8 @@ class ServiceSamples:
 
     def _drop_refused_request(self) -> None:
         """A refused request can't pass, and Django may mail its administrators about each one."""
-        refused = refusals(self._dialer.tries())
-        if why := odd_baseline(refused, self.route.method):
+        refused = list_refusals(self._dialer.tries())
+        if why := why_odd_baseline(refused, self.route.method):
             self._dialer.reroute(
                 self.route.without_request(why, can_connect=not self.serving.blind)
             )
@@ -549,7 +549,7 @@ class ServiceSamples:
     def _without_noise(self, observed: Observed) -> Observed:
         if self._baseline is None or self.has_given_up:
             return observed
-        kill = observed.sent - IN_FLIGHT, observed.recovered_at or math.inf
+        kill = observed.sent - IN_FLIGHT_SECONDS, observed.recovered_at or math.inf
         tries, noise, taken_out = separate_noise(
             observed.tries, kill, observed.limit.near, is_seen=self._baseline.has_failures
         )
@@ -581,7 +581,7 @@ class ServiceSamples:
 
     def has_slow_tail(self, observed: Observed) -> bool:
         """Whether requests were also slow before the kill, or after the workload had settled."""
-        if self._dialer.timeout > TIMEOUT:
+        if self._dialer.timeout > TRY_TIMEOUT:
             return True
         settled = observed.recovered_at or math.inf
         hangs = (tried.at for tried in self._dialer.tries() if tried.has_hung)
@@ -590,7 +590,7 @@ class ServiceSamples:
     def has_slow_controls(self, at: float) -> bool:
         """Whether a remaining pod timed out while a request that began ``at`` then waited."""
         controls = (tried for _, tried in self._dialer.control_tries())
-        meanwhile = [tried for tried in controls if at <= tried.at <= at + TIMEOUT]
+        meanwhile = [tried for tried in controls if at <= tried.at <= at + TRY_TIMEOUT]
         return any(tried.is_timeout for tried in meanwhile)
 
     def check(self, observed: Observed) -> ServiceCheck:
@@ -623,7 +623,7 @@ class ServiceSamples:
         why = None
         if check.served is not Served.NO:
             why = self._explain_baseline(observed.baseline)
-        elif longest_outage(observed):  # none of its own pods served either
+        elif find_longest_outage(observed):  # none of its own pods served either
             return check
         elif check.method is not Method.ENDPOINTS and (suspicion := self.why_sibling_suspect):
             why = Why(suspicion)

@@ -7,7 +7,7 @@ from msgspec import field
 from chaosd.k8s.endpoints import EndpointPort
 from chaosd.k8s.meta import Object, Record
 
-SERVICE = "kubernetes.io/service-name"
+SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 """The label by which an EndpointSlice names its Service."""
 
 
@@ -74,7 +74,7 @@ class ServiceSlice(Object, frozen=True):
 
     @property
     def service(self) -> str:
-        return self.labels.get(SERVICE, "")
+        return self.labels.get(SERVICE_NAME_LABEL, "")
 
     @property
     def all(self) -> tuple[Endpoint, ...]:

@@ -282,7 +282,7 @@ class _Option(Struct, frozen=True):
     serving: Serving
 
 
-def serving(
+def choose_serving(
     pod: ServingPod,
     slices: Iterable[ServiceSlice],
     services: Iterable[Service] = (),

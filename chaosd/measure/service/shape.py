@@ -12,7 +12,7 @@ from chaosd.k8s.mesh import mesh_proxy, mesh_sidecars
 from chaosd.k8s.owner_values import is_path
 from chaosd.k8s.roles import Role
 from chaosd.measure.service.application import find_alternative, find_application, is_guess, role_in
-from chaosd.measure.service.containers import CheckedPort, Container, ProbeHeaders, ServingPod
+from chaosd.measure.service.containers import Container, ProbeHandler, ProbeHeaders, ServingPod
 
 
 class Shape(Struct, frozen=True):
@@ -96,7 +96,7 @@ def _ports_behind(application: Container, front: Container | None, port: int) ->
 
 def _requests_that_reach(
     application: Container, front: Container | None, port: int, behind: set[int]
-) -> Iterator[CheckedPort]:
+) -> Iterator[ProbeHandler]:
     """Yield the application's HTTP probes that can be sent to the port, the best first."""
     # A proxy often answers its own probe by itself.
     taken = {get.bare_path for get in front.http_probes_at({port})} if front else set()
@@ -106,7 +106,7 @@ def _requests_that_reach(
 
 
 def _choose_headers(
-    chosen: CheckedPort | None,
+    chosen: ProbeHandler | None,
     application: Container,
     front: Container | None,
     behind: set[int],

@@ -16,7 +16,7 @@ from chaosd.calls import CallFailed
 from chaosd.k8s.default_container import DEFAULT_CONTAINER
 from chaosd.k8s.mesh import is_rewritten_path, may_have_rewritten_probes
 from chaosd.k8s.meta import Object, Record
-from chaosd.measure.service.containers import Container, HealthCheck, Patchable, ServingPod
+from chaosd.measure.service.containers import Container, ContainerProbe, Patchable, ServingPod
 
 _WITHOUT_SLEEP_ACTION = re.compile(r"v1\.[12]?[0-9]\b")
 """Hooks can sleep from Kubernetes 1.30 on."""
@@ -97,7 +97,7 @@ def _read_template(api: Api, pod: ServingPod) -> _Template:
 def _with_probes_of(container: Container, written: Container | None) -> Container:
     source = written or container
 
-    def trusted(probe: HealthCheck | None) -> HealthCheck | None:
+    def trusted(probe: ContainerProbe | None) -> ContainerProbe | None:
         """Without its handler if that may be the mesh's. Its timing is still the owner's."""
         if probe is None or probe.http_get is None:
             return probe

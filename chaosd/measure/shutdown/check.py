@@ -27,7 +27,7 @@ from chaosd.measure.service.routes import Request
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.sleep import suggest_sleep
 
-SPREAD = 2.0
+ENDPOINT_SPREAD_SECONDS = 2.0
 """Seconds that nodes and ingresses may need to learn that a pod takes no more requests. kube-proxy
 alone waits up to one before it writes new rules."""
 _MIN_NOTICEABLE = 1.0  # seconds: shorter than this, samples may just have missed it
@@ -198,12 +198,12 @@ class Timeline(Struct, frozen=True):
     def has_stopped_too_soon(self) -> bool:
         """Whether the victim was seen to stop while callers could still be sent to it."""
         stopped = self.refused_at
-        return stopped is not None and stopped < self.listed_until + SPREAD
+        return stopped is not None and stopped < self.listed_until + ENDPOINT_SPREAD_SECONDS
 
     @property
     def routed_until(self) -> float:
         """Until when a new connection to its Service could be sent to the victim."""
-        return max(self.listed_until, 0.0) + SPREAD
+        return max(self.listed_until, 0.0) + ENDPOINT_SPREAD_SECONDS
 
     @property
     def has_missed_stop(self) -> bool:
@@ -343,7 +343,7 @@ def _check_stop(serving: Serving, timeline: Timeline) -> Result:
     stopped = timeline.refused_at
     if stopped is not None and timeline.has_stopped_too_soon:
         seen = f"a pod stopped accepting connections {describe_delay(stopped)}"
-        return drops_connections(serving, seen)
+        return describe_dropped_connections(serving, seen)
     seen = f"it accepted connections for {timeline.last_accepted_at:.1f} s {_AFTER}"
     # It accepted connections until no client was sent to it any more.
     if timeline.last_accepted_at >= timeline.routed_until:
@@ -358,7 +358,7 @@ def describe_delay(seconds: float) -> str:
     return f"{seconds:.1f} s {_AFTER}" if seconds >= 0.05 else "as soon as it was told to stop"
 
 
-def drops_connections(serving: Serving, observation: str) -> Weakness:
+def describe_dropped_connections(serving: Serving, observation: str) -> Weakness:
     """Build the weakness of a pod that stops serving too soon, with its suggested fix."""
     seen = f"{observation}, so requests can fail at each deploy"
     return Weakness(DROPS_CONNECTIONS, seen, suggest_sleep(serving))

@@ -16,7 +16,7 @@ from chaosd.api_client.clock import ServerClock
 from chaosd.http import Deadline
 from chaosd.ledger.shown import Shown
 from chaosd.measure.client.channel import Channel, GoAway, call_health
-from chaosd.measure.client.dial import TIMEOUT, Start, judge_call
+from chaosd.measure.client.dial import TRY_TIMEOUT, StartThread, judge_call
 from chaosd.measure.service.check import Observed
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.samples import ServiceSamples
@@ -35,7 +35,7 @@ class CrashSamples:
     """
 
     def __init__(
-        self, service: ServiceSamples, crashed: str, clock: ServerClock, start: Start
+        self, service: ServiceSamples, crashed: str, clock: ServerClock, start: StartThread
     ) -> None:
         self._service = service
         is_grpc = bool(service.route.request and service.route.request.grpc)
@@ -100,7 +100,7 @@ class _StayingChannel(_StayingCaller):
 
     @override
     def _try_call(self, at: float, request: Request) -> Sample | None:
-        peer, deadline, channel = self._peer, Deadline(TIMEOUT), self._channel
+        peer, deadline, channel = self._peer, Deadline(TRY_TIMEOUT), self._channel
         self._has_lost_track = False
         try:
             if channel:

@@ -6,7 +6,7 @@ HTTP/1.1, it is requests for the *slow path*: a path that takes some seconds, wh
 in the annotation ``chaosd.io/slow-path``. The kill waits for one *trial* of that path. Most pods
 get neither.
 
-The sampler of an eviction creates an :class:`InFlight` before the kill, and stores what it
+The sampler of an eviction creates an :class:`InFlightSamples` before the kill, and stores what it
 evaluates with the kill.
 """
 
@@ -18,7 +18,7 @@ from chaosd.k8s.owner_keys import SLOW_PATH
 from chaosd.k8s.owner_values import is_path
 from chaosd.kill.measurement_plan import MeasurementPlan
 from chaosd.ledger.shown import Shown
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.dial import StartThread
 from chaosd.measure.service.containers import HTTP2_ONLY, TLS
 from chaosd.measure.service.routes import choose_host
 from chaosd.measure.service.samples import ServiceSamples
@@ -47,7 +47,7 @@ def _seconds_for_trial(plan: MeasurementPlan) -> float:
     return max(0.0, min(MAX_TRIAL_SECONDS, _MAX_LATE - plan.late))
 
 
-class InFlight:
+class InFlightSamples:
     """The check of one victim's requests in flight. The kill is ``due`` on the boot clock."""
 
     def __init__(
@@ -56,7 +56,7 @@ class InFlight:
         plan: MeasurementPlan,
         due: float,
         clock: ServerClock,
-        start: Start,
+        start: StartThread,
     ) -> None:
         self._check = _choose_holder(service, plan, due, clock, start)
         """The holder, or else the result that is known without one."""
@@ -84,7 +84,11 @@ class InFlight:
 
 
 def _choose_holder(
-    service: ServiceSamples, plan: MeasurementPlan, due: float, clock: ServerClock, start: Start
+    service: ServiceSamples,
+    plan: MeasurementPlan,
+    due: float,
+    clock: ServerClock,
+    start: StartThread,
 ) -> Holder | Shown:
     """Return the holder that fits the victim, or else a result that says why there is none."""
     subject, serving, pod = service.subject, service.serving, service.pod

@@ -14,7 +14,7 @@ from http import HTTPStatus
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import PROXY_KEEPS_CONNECTIONS
-from chaosd.evidence.limits import CRASH_LIMIT
+from chaosd.evidence.limits import CRASH_LIMIT_SECONDS
 from chaosd.evidence.wording.findings.open_connections import describe_kept_client
 from chaosd.ledger.shown import Burst, KeptConnection, Shown
 from chaosd.measure.service.check import split_into_runs
@@ -88,13 +88,13 @@ def evaluate_crash(calls: Calls, sent: float, proxy: str | None) -> Shown:
     kept = record_calls(calls, sent)
     if kept is None or kept.failures is None or proxy is None:
         return Shown(kept=kept)
-    if kept.proxy_errors and kept.proxy_errors.seconds >= CRASH_LIMIT:
+    if kept.proxy_errors and kept.proxy_errors.seconds >= CRASH_LIMIT_SECONDS:
         weakness = describe_kept_client(proxy, kept.error, kept.proxy_errors.seconds)
         return Shown((weakness,), kept=kept)
     # Only a proxy that closed the connection passes. A quick restart rules out nothing: after the
     # next crash, the kubelet waits for 10 s.
     has_let_go = calls.ended not in (None, math.inf) and not calls.samples[-1].is_served
-    if has_let_go and kept.failures.seconds < CRASH_LIMIT:
+    if has_let_go and kept.failures.seconds < CRASH_LIMIT_SECONDS:
         seen = f"container {proxy} closed the connection when the application was down"
         return Shown(passed={PROXY_KEEPS_CONNECTIONS: seen}, kept=kept)
     return Shown(kept=kept)

@@ -19,11 +19,11 @@ from msgspec.structs import replace
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.http import Deadline
-from chaosd.measure.client.dial import TIMEOUT, dial, judge_answer, judge_error
+from chaosd.measure.client.dial import TRY_TIMEOUT, dial, judge_answer, judge_error
 from chaosd.measure.client.http1 import HttpConnection
 from chaosd.measure.client.wire import BadAnswer
 from chaosd.measure.service.routes import Request
-from chaosd.measure.shutdown.check import SPREAD, Sample
+from chaosd.measure.shutdown.check import ENDPOINT_SPREAD_SECONDS, Sample
 from chaosd.measure.shutdown.holder import Peer, VictimClient
 from chaosd.measure.shutdown.in_flight import Stop
 from chaosd.measure.shutdown.proxied import Calls
@@ -106,7 +106,11 @@ class PooledCaller(VictimClient):
         if self._is_unrouted:
             return self._connection is None or self._is_relayed or must_let_go
         # Its Service lists it to the end.
-        if self.routed_until == math.inf and must_let_go and now >= self._stop.sent_at + SPREAD:
+        if (
+            self.routed_until == math.inf
+            and must_let_go
+            and now >= self._stop.sent_at + ENDPOINT_SPREAD_SECONDS
+        ):
             return True
         # After two refusals in a row, the pod has stopped listening.
         return [sample.refused for sample in self._samples[-2:]] == [True, True]
@@ -131,7 +135,7 @@ class PooledCaller(VictimClient):
         """Make a gRPC health call, on a connection of its own."""
         self._is_pooled = False
         peer = self._peer
-        return dial(at, peer.address, peer.port, request, TIMEOUT, sockets=peer.sockets)
+        return dial(at, peer.address, peer.port, request, TRY_TIMEOUT, sockets=peer.sockets)
 
     def _try_get(self, at: float, request: Request) -> Sample | None:
         """Send a GET on the kept connection. None if its outcome says nothing about the pod."""
@@ -148,11 +152,11 @@ class PooledCaller(VictimClient):
         self._has_lost_track = isinstance(error, TimeoutError | BadAnswer)
         if is_reused and not self._has_lost_track:
             return None  # any server may close an idle connection, and callers then retry
-        return judge_error(at, error, TIMEOUT)
+        return judge_error(at, error, TRY_TIMEOUT)
 
     def _get(self, at: float, request: Request) -> Sample:
         """Send a GET, after connecting if needed, and judge its answer. Raises OSError."""
-        deadline = Deadline(TIMEOUT)
+        deadline = Deadline(TRY_TIMEOUT)
         if self._connection is None:
             tls_host = request.host if request.tls else None
             self._connection = HttpConnection(

@@ -25,19 +25,19 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY, STOPS_BEFORE_PROXY
-from chaosd.evidence.limits import STOP_LIMIT
+from chaosd.evidence.limits import PROXY_STOP_LIMIT_SECONDS
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.measure.service.noise import without_lone_failures
 from chaosd.measure.service.serving import Serving
 from chaosd.measure.shutdown.check import (
+    ENDPOINT_SPREAD_SECONDS,
     MISSED_STOP,
-    SPREAD,
     Result,
     Sample,
     Timeline,
     Undecided,
     describe_delay,
-    drops_connections,
+    describe_dropped_connections,
     with_results,
 )
 from chaosd.measure.shutdown.stop_order import StopOrder
@@ -161,7 +161,11 @@ def _check_while_routed(
     serving: Serving, timeline: Timeline, calls: Calls, order: StopOrder | None
 ) -> Iterator[Result]:
     """Check whether the application answered until no new caller was sent to it."""
-    early = [call for call in calls.last_failures if call.at < timeline.listed_until + SPREAD]
+    early = [
+        call
+        for call in calls.last_failures
+        if call.at < timeline.listed_until + ENDPOINT_SPREAD_SECONDS
+    ]
     routed = (call for call in calls.samples if timeline.sent <= call.at < timeline.routed_until)
     unserved = [sample for sample in routed if not sample.is_served]
     # The proxy has a hook and was still there, so it is the application that stops too soon.
@@ -170,7 +174,7 @@ def _check_while_routed(
         yield Undecided(DROPS_CONNECTIONS, "its application stopped before its proxy")
     elif early:
         seen = f"a pod failed requests ({early[0].error}) {describe_delay(early[0].at)}"
-        yield drops_connections(serving, seen)
+        yield describe_dropped_connections(serving, seen)
     elif len(unserved) >= _MIN_ERRORS:
         why = f"{len(unserved)} requests to the stopping pod got no 2xx ({unserved[0].describe()})"
         yield Undecided(DROPS_CONNECTIONS, why)
@@ -186,7 +190,7 @@ def _check_while_routed(
 def _check_afterwards(timeline: Timeline, calls: Calls, order: StopOrder) -> Result:
     """Check what a caller got that stayed connected after the pod had left its Service."""
     errors = calls.proxy_errors
-    if order.keeps_callers and errors and errors[-1].at - errors[0].at > STOP_LIMIT:
+    if order.keeps_callers and errors and errors[-1].at - errors[0].at > PROXY_STOP_LIMIT_SECONDS:
         return _describe_proxy_errors(order, errors)
     served = calls.last_served
     has_outlasted_routes = served >= timeline.routed_until
@@ -195,7 +199,7 @@ def _check_afterwards(timeline: Timeline, calls: Calls, order: StopOrder) -> Res
     if has_outlasted_routes and not order.keeps_callers:
         return STOPS_BEFORE_PROXY, seen
     # A program may delay its own shutdown, so the hooks count only for what wasn't seen.
-    is_unseen = served < (order.proxy_sleep or 0) - STOP_LIMIT
+    is_unseen = served < (order.proxy_sleep or 0) - PROXY_STOP_LIMIT_SECONDS
     if is_unseen and (weakness := _find_unequal_sleeps(order)):
         return weakness
     if not calls.is_pooled:
@@ -205,7 +209,7 @@ def _check_afterwards(timeline: Timeline, calls: Calls, order: StopOrder) -> Res
     # It passes if the connection or the pod ended soon after the application's last answer.
     gone = next((read.at for read in timeline.snapshots if not read.has_victim), math.inf)
     ended = gone if calls.ended is None else min(calls.ended, gone)
-    if has_outlasted_routes and ended - served <= STOP_LIMIT:
+    if has_outlasted_routes and ended - served <= PROXY_STOP_LIMIT_SECONDS:
         return STOPS_BEFORE_PROXY, f"{seen}, and its proxy kept no caller after that"
     why = "its application was not seen to answer for as long as its proxy kept a connection"
     return Undecided(STOPS_BEFORE_PROXY, why)
@@ -225,10 +229,10 @@ def _describe_proxy_errors(order: StopOrder, errors: Sequence[Sample]) -> Weakne
 def _find_unequal_sleeps(order: StopOrder) -> Weakness | None:
     """Return ``stopsBeforeProxy`` if the application gets SIGTERM well before its proxy."""
     application, proxy = order.application_sleep, order.proxy_sleep
-    if application is None or proxy is None or proxy - application <= STOP_LIMIT:
+    if application is None or proxy is None or proxy - application <= PROXY_STOP_LIMIT_SECONDS:
         return None
     # The proxy may not need this application, or a mesh has moved its callers by then.
-    if order.is_guess or (application > SPREAD and not order.keeps_callers):
+    if order.is_guess or (application > ENDPOINT_SPREAD_SECONDS and not order.keeps_callers):
         return None
     seen = (
         f"the preStop sleeps give container {order.application.name} SIGTERM"

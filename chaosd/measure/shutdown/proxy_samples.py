@@ -2,9 +2,9 @@
 
 The main check of an eviction only opens new connections to the pod (the *victim*). That misses two
 things: a proxy in the pod accepts them even if the application is dead, and clients that are
-already connected can get errors. So :class:`ProxySamples` runs callers that behave like a client
-with a connection pool. After the kill, it uses their answers to correct the main check's results (a
-``Shown``), and adds the figures of these *kept connections*.
+already connected can get errors. So :class:`KeptConnectionSamples` runs callers that behave like a
+client with a connection pool. After the kill, it uses their answers to correct the main check's
+results (a ``Shown``), and adds the figures of these *kept connections*.
 
 The *owner's path* is one that the workload's owner has named in an annotation (``Method.PATH``).
 ``serving.blind`` says why bare connections prove nothing, as in a mesh. Times are on the boot
@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from chaosd.api_client.clock import ServerClock
 from chaosd.evidence.steps import Step
 from chaosd.ledger.shown import Method, Shown
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.dial import StartThread
 from chaosd.measure.service.check import KillTimes
 from chaosd.measure.service.containers import ServingPod
 from chaosd.measure.service.routes import Request
@@ -32,13 +32,13 @@ from chaosd.measure.shutdown.proxied import Calls, with_calls, without_calls
 from chaosd.measure.shutdown.stop_order import stop_order_of
 
 
-class ProxySamples:
+class KeptConnectionSamples:
     """Runs pooled callers if the owner has named a path, or a proxy may hide the application.
 
     A health check without a proxy gets none, because a stopping pod may rightly fail it.
     """
 
-    def __init__(self, service: ServiceSamples, clock: ServerClock, start: Start) -> None:
+    def __init__(self, service: ServiceSamples, clock: ServerClock, start: StartThread) -> None:
         self._service = service
         self._serving = serving = service.serving
         self._sent_at = math.inf

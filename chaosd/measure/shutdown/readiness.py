@@ -10,7 +10,7 @@ from chaosd.k8s.patches import Settings
 from chaosd.k8s.probe_timing import ProbeTiming
 from chaosd.measure.service.containers import Container, Patchable, ServingPod
 from chaosd.measure.service.new_probe import (
-    NEW_TIMEOUT,
+    NEW_PROBE_TIMEOUT_SECONDS,
     PEERS_FIRST,
     may_wait_for_peers,
     repeat_request,
@@ -18,7 +18,7 @@ from chaosd.measure.service.new_probe import (
 from chaosd.measure.service.routes import Request
 from chaosd.measure.service.serving import Serving
 
-_STARTUP = ProbeTiming(period=2, timeout=NEW_TIMEOUT, threshold=300)
+_STARTUP = ProbeTiming(period=2, timeout=NEW_PROBE_TIMEOUT_SECONDS, threshold=300)
 """Patient, because a startup probe that gives up has the container restarted."""
 _STARTUP_TIMING = {
     "periodSeconds": _STARTUP.period,
@@ -57,7 +57,7 @@ def delay_readiness(
         return with_note(advice, peers)
     handler, note = _choose_handler(container, serving, request)
     if container.readiness_probe is None:
-        probe = {**handler, "timeoutSeconds": NEW_TIMEOUT} if request else handler
+        probe = {**handler, "timeoutSeconds": NEW_PROBE_TIMEOUT_SECONDS} if request else handler
         return with_note(write_container_patch(name, {"readinessProbe": probe}), note)
     # The readiness probe stays: it may notice what the new one wouldn't, such as a freeze.
     patch = write_container_patch(name, {"startupProbe": {**handler, **_STARTUP_TIMING}})

@@ -27,7 +27,7 @@ from chaosd.calls import CallFailed
 from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Method, Moments, Shown
-from chaosd.measure.client.dial import TIMEOUT, Start, dial
+from chaosd.measure.client.dial import TRY_TIMEOUT, StartThread, dial
 from chaosd.measure.moments import with_pods, with_proxy_errors
 from chaosd.measure.service.check import KillTimes
 from chaosd.measure.service.containers import ServingPod
@@ -43,7 +43,7 @@ from chaosd.measure.shutdown.check import (
     describe_gap,
     evaluate_shutdown,
 )
-from chaosd.measure.shutdown.proxy_samples import ProxySamples
+from chaosd.measure.shutdown.proxy_samples import KeptConnectionSamples
 from chaosd.measure.why import Why
 
 POD_TIMEOUT = 1.0
@@ -53,10 +53,10 @@ POD_TIMEOUT = 1.0
 class ShutdownSamples:
     """Connects to the victim until it refuses, and to its successor until that serves."""
 
-    def __init__(self, api: Api, service: ServiceSamples, start: Start) -> None:
+    def __init__(self, api: Api, service: ServiceSamples, start: StartThread) -> None:
         self._api = api
         self._pod = service.pod
-        self._proxied = ProxySamples(service, api.clock, start)
+        self._proxied = KeptConnectionSamples(service, api.clock, start)
         self._destination = service.destination
         self._service = service
         self._known_uids = {endpoint.uid for endpoint in service.endpoints}
@@ -199,7 +199,7 @@ class ShutdownSamples:
 
         def ask() -> None:
             is_permitted = self._destination.is_permitted  # a thread may start late
-            answer.put(self._try(pod, request, TIMEOUT) if is_permitted else None)
+            answer.put(self._try(pod, request, TRY_TIMEOUT) if is_permitted else None)
 
         with suppress(RuntimeError):  # no more threads: the gap keeps it from passing
             self._start(ask)
@@ -265,7 +265,7 @@ class ShutdownSamples:
         lone = failures[0]
         if has_slow_tail or not lone.has_hung:
             # Without its status, it neither clears nor accuses. The wait for it was no gap.
-            unclear = Sample(lone.at + TIMEOUT * lone.has_hung, lone.error)
+            unclear = Sample(lone.at + TRY_TIMEOUT * lone.has_hung, lone.error)
             tries = [unclear if tried is lone else tried for tried in tries]
             self._timeline = replace(self._timeline, successor=tries)
 

@@ -24,7 +24,7 @@ from chaosd.api_client.clock import ServerClock
 from chaosd.http import Deadline, describe_os_error
 from chaosd.k8s.owner_keys import CHECK_PATH, SLOW_PATH
 from chaosd.ledger.shown import Shown
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.dial import StartThread
 from chaosd.measure.client.http1 import HttpConnection
 from chaosd.measure.client.wire import BadAnswer
 from chaosd.measure.service.check import CLIENT_ERRORS
@@ -92,7 +92,7 @@ class SlowRequests(Holder):
     """
 
     def __init__(
-        self, peer: Peer, stop: Stop, clock: ServerClock, plan: SlowPlan, start: Start
+        self, peer: Peer, stop: Stop, clock: ServerClock, plan: SlowPlan, start: StartThread
     ) -> None:
         super().__init__(peer, stop, clock)
         self._plan = plan

@@ -36,7 +36,7 @@ from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Hurt, Shown
 from chaosd.ledger.traffic import AFTER, BEFORE
 from chaosd.measure.aftermath.bystanders import Calm, Victims, with_errors, with_owners
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.dial import StartThread
 from chaosd.measure.service.services import ServiceSlice
 from chaosd.measure.timing import to_boot
 from chaosd.measure.traffic.cost import unavoidable_seconds_of_callers
@@ -114,7 +114,7 @@ class _ErrorCounter(Struct, frozen=True):
 class BystanderTraffic:
     """Counts the bystanders of each kill. ``start`` runs a function on a thread of its own."""
 
-    def __init__(self, process: Process, api: Api, start: Start) -> None:
+    def __init__(self, process: Process, api: Api, start: StartThread) -> None:
         self._process = process
         self._api = api
         self._start = start

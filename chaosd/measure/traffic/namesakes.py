@@ -24,7 +24,7 @@ from chaosd.calls import CallFailed, NotFound
 from chaosd.k8s.endpoints import EndpointPort
 from chaosd.k8s.meta import Object
 from chaosd.measure.front_door.objects import HttpRoute, RouteRule
-from chaosd.measure.service.services import SERVICE
+from chaosd.measure.service.services import SERVICE_NAME_LABEL
 from chaosd.measure.traffic.sources import (
     ENVOY_GATEWAY,
     TRAEFIK,
@@ -125,7 +125,7 @@ class Namesakes:
 
 def _is_namesake(endpoint_slice: _Slice, traefik_name: str, own: _Service) -> bool:
     """Whether an EndpointSlice belongs to another Service that Traefik may call by this name."""
-    other = _Service(endpoint_slice.namespace, endpoint_slice.labels.get(SERVICE, ""))
+    other = _Service(endpoint_slice.namespace, endpoint_slice.labels.get(SERVICE_NAME_LABEL, ""))
     ports = [port.name or "" for port in endpoint_slice.ports or ()]
     return other != own and is_traefik_name_of(traefik_name, other.namespace, other.name, ports)
 

@@ -33,7 +33,7 @@ from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.store import LedgerStore
 from chaosd.ledger.traffic import AFTER, LATE, MAX_DUE, Counted, SourceCounts
-from chaosd.measure.client.dial import Start
+from chaosd.measure.client.dial import StartThread
 from chaosd.measure.timing import to_boot
 from chaosd.measure.traffic.cost import excused_seconds
 from chaosd.measure.traffic.count import Window, count_service
@@ -107,7 +107,7 @@ class _Target(Struct, frozen=True):
 class RealTraffic:
     """Counts the real requests of each kill. ``start`` runs a function on a thread of its own."""
 
-    def __init__(self, process: Process, api: Api, start: Start) -> None:
+    def __init__(self, process: Process, api: Api, start: StartThread) -> None:
         self._process = process
         self._api = api
         self._clock = api.clock

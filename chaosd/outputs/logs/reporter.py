@@ -9,7 +9,7 @@ from structlog.types import FilteringBoundLogger
 from chaosd.evidence.outages import describe_outages
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.traffic_findings import with_traffic_findings
-from chaosd.evidence.wording.overall import serving_of
+from chaosd.evidence.wording.overall import sum_up_serving
 from chaosd.kill.context import Context
 from chaosd.kill.log_events import IntentEvent, Operation, log_line_of
 from chaosd.ledger.ledger import Intent, Verdict
@@ -74,7 +74,7 @@ class Reporter:
             return
         is_warning = fields.get("verdict") == Verdict.NOT_RECOVERED or what == IntentEvent.DATA_LOST
         if what == IntentEvent.SHOWED:
-            served, serving = serving_of(intent)
+            served, serving = sum_up_serving(intent)
             fields |= {"served": str(served), "serving": serving}
             unknown = with_traffic_findings(intent.shown, intent.workload).unknown
             fields |= {"unknown": dict(unknown)} if unknown and not intent.shown.traffic_due else {}

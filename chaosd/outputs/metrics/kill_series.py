@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from chaosd.evidence.assessment import Assessment, Caveat, assess
 from chaosd.evidence.codes import NOT_SERVED, PROBE_FAILED
 from chaosd.evidence.completeness import may_outcome_change
-from chaosd.evidence.fleet.weeks import request_checks
+from chaosd.evidence.fleet.weeks import list_checks_with_tries
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import CODES, KillResult, result_of_kill
 from chaosd.evidence.strangers import without_strangers
@@ -112,7 +112,7 @@ def list_kills(ledger: Ledger, read_at: datetime, owners: OwnerIndex) -> Series:
             "owner": as_label(owners.get(workload) or ""),
         }
         is_primary = workload == kill.workload
-        checks = request_checks(kill, kill.workloads if is_primary else (workload,))
+        checks = list_checks_with_tries(kill, kill.workloads if is_primary else (workload,))
         failed = sum(check.failed for check in checks) if checks else None
         series.set(_AT, kill.at.timestamp(), labels)
         series.set(_OUTCOME, read_at.timestamp(), labels)

@@ -11,10 +11,10 @@ from msgspec.structs import replace
 from chaosd.actions import facts_of
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.cascades import describe_counted, explain_hurt
+from chaosd.evidence.cascades import explain_hurt
 from chaosd.evidence.checks.table import additional_checks, checks_of
 from chaosd.evidence.figures import describe_failed, in_seconds
-from chaosd.evidence.interference import first_cause
+from chaosd.evidence.interference import choose_first_cause
 from chaosd.evidence.timeline.context import NOT_RECORDED, TimelineContext
 from chaosd.evidence.timeline.rows import (
     Entry,
@@ -24,13 +24,19 @@ from chaosd.evidence.timeline.rows import (
     Tone,
     Unmeasured,
     by_time,
-    point,
+    mark_moment,
     sampled_time,
     time_span,
     whole_seconds,
 )
-from chaosd.evidence.witness import describe_outage, describe_writes, is_too_long, why_incomplete
+from chaosd.evidence.witness import (
+    describe_outage,
+    describe_writes,
+    is_outage_too_long,
+    why_incomplete,
+)
 from chaosd.evidence.wording.checks.table import wording_of, wording_of_additional
+from chaosd.evidence.wording.findings.bystanders import describe_counted
 from chaosd.evidence.wording.interference import describe_change
 from chaosd.history.kinds import TAINT, nouns
 from chaosd.history.records import Kill
@@ -98,7 +104,7 @@ def _lost_writes(witnessed: Witnessed, label: str) -> Row:
     at = witnessed.lost_at
     if at is None:
         return Row("lost", label, "no time recorded", (), Tone.BAD, note)
-    return Row("lost", label, f"found {by_time(at)}", point(at), Tone.BAD, note)
+    return Row("lost", label, f"found {by_time(at)}", mark_moment(at), Tone.BAD, note)
 
 
 class _Timeline:
@@ -158,7 +164,7 @@ class _Timeline:
     def _changes(self) -> Iterator[Row]:
         for workload, changes in self._shown.changes.items():
             if changes:
-                change = first_cause(changes)
+                change = choose_first_cause(changes)
                 whose = "" if workload == self._kill.workload else f" to {workload}"
                 by = max(change.by, 0.0)
                 marks = (Mark(Shape.SOMETIME, max(change.after, 0.0), by),)
@@ -188,7 +194,7 @@ class _Timeline:
         when = time_span(marks[0].start, marks[-1].end) if marks else "no time recorded"
         if not witnessed.outage:
             return Row("outage", label, "none seen", tone=Tone.GOOD)
-        tone = Tone.BAD if is_too_long(witnessed, kind) else Tone.NEUTRAL
+        tone = Tone.BAD if is_outage_too_long(witnessed, kind) else Tone.NEUTRAL
         return Row(
             "outage", label, when, marks, tone, f"It had {describe_outage(witnessed, kind)}."
         )
@@ -229,7 +235,7 @@ class _Timeline:
             yield Row("down", "Node went down", when, (Mark(Shape.SOMETIME, told, end),))
         if back is not None:
             at = max(told, back)
-            yield Row("back", "Node Ready again", f"about {whole_seconds(at)}", point(at))
+            yield Row("back", "Node Ready again", f"about {whole_seconds(at)}", mark_moment(at))
 
     def _etcd(self) -> Iterator[Entry]:
         for name, cost in self._kill.etcd.items():
@@ -247,7 +253,7 @@ class _Timeline:
         times = self._times
         if kill.seconds is not None:
             # Whole seconds, as the conditions of pods have.
-            marks = (Mark(Shape.WAITING, 0.0, kill.seconds), *point(kill.seconds))
+            marks = (Mark(Shape.WAITING, 0.0, kill.seconds), *mark_moment(kill.seconds))
             note = f"The deadline was {whole_seconds(times.deadline)}." if times else None
             when = f"about {whole_seconds(kill.seconds)}"
             yield Row("recovered", "Recovered", when, marks, Tone.GOOD, note)
@@ -260,7 +266,7 @@ class _Timeline:
                 "waiting", "Not recovered yet", when, marks, Tone.BAD if has_failed else Tone.OPEN
             )
         elif times and times.healed is not None:
-            marks = (Mark(Shape.WAITING, 0.0, times.healed), *point(times.healed))
+            marks = (Mark(Shape.WAITING, 0.0, times.healed), *mark_moment(times.healed))
             yield Row("healed", "Healthy again, too late", by_time(times.healed), marks, Tone.BAD)
         else:
             why = "chaosd did not see it recover" if times else NOT_RECORDED

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.table import ADDITIONAL_CHECKS
 from chaosd.evidence.codes import WEAKNESSES, facts_of_weakness
-from chaosd.evidence.coverage import Blind, BlindSpot
+from chaosd.evidence.coverage import BlindSpot, BlindSpotKind
 from chaosd.evidence.timeline.rows import seen_row
 from chaosd.evidence.wording.checks.base import AdditionalWording
 from chaosd.evidence.wording.checks.table import ADDITIONAL_WORDINGS
@@ -48,7 +48,7 @@ class QueueCheck(AdditionalCheck):
         return AdditionalResult(self.effect, seconds=44, fix=fix, why=COST)
 
     def add_blind_spots(self, coverage):
-        spot = BlindSpot(self.main.workload, Blind.CALLERS, "other queues")
+        spot = BlindSpot(self.main.workload, BlindSpotKind.CALLERS, "other queues")
         return replace(coverage, blind_spots=(*coverage.blind_spots, spot))
 
 

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.codes import FAILS
-from chaosd.evidence.fleet.weeks import request_checks
+from chaosd.evidence.fleet.weeks import list_checks_with_tries
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.history_answer import judge_kill
 from chaosd.ledger.bounds import MAX_TEXT_BYTES, bound_shown
@@ -47,7 +47,7 @@ def test_figures_give_the_same_results_as_stored_conclusions(name: str) -> None:
     was, now = record_of(old), record_of(new)
     codes = [[weakness.code for _, weakness in assess(kill).weaknesses] for kill in (was, now)]
     assert codes[0] == codes[1]
-    assert request_checks(now, now.workloads) == request_checks(was, was.workloads)
+    assert list_checks_with_tries(now, now.workloads) == list_checks_with_tries(was, was.workloads)
 
 
 @pytest.mark.parametrize("name", ["errors", "doubted", "unused"])

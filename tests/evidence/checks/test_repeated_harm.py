@@ -14,7 +14,7 @@ from chaosd.evidence.fleet.progress import Progress, Standing
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult
 from chaosd.evidence.selection.past_kills import PastKills, summarize_kills
-from chaosd.evidence.selection.queue import Change, Turns
+from chaosd.evidence.selection.queue import RetestReason, Turns
 from chaosd.evidence.wording.conclusion import conclude
 from chaosd.history.records import Kill
 from chaosd.ledger import changes
@@ -133,11 +133,11 @@ def test_forgiving_ends_the_row() -> None:
 
 
 def test_one_harmful_kill_earns_one_retest() -> None:
-    def find_retest(*kills: Kill) -> Change | None:
+    def find_retest(*kills: Kill) -> RetestReason | None:
         past = PastKills(summarize_kills(kills))
         return Turns(policy(), past, kills[-1].at, {}).possible_fix(WEB, SETUP)
 
-    assert find_retest(kill_at(0, HARM)) is Change.NONE
+    assert find_retest(kill_at(0, HARM)) is RetestReason.NONE
     assert find_retest(kill_at(0, HARM), kill_at(1, REPEATED)) is None
     assert find_retest(kill_at(0, HARM), kill_at(1, CALM), kill_at(2, HARM)) is None
 

@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from chaosd.evidence.fleet.judgement import Running, judge_workloads
-from chaosd.evidence.selection.caller_retests import CallerRetests, Retest
+from chaosd.evidence.selection.caller_retests import CallerRetest, CallerRetests
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.stuck_callers import StuckCallers, summarize_freeze
 from chaosd.history.old_records import upgrade_kill
@@ -107,7 +107,7 @@ def test_what_confirms_nothing(later, is_used_up):
     evidence = fleet(*STUCK, later)
     assert (evidence.overview.fixed, evidence.overview.causes[0].backends) == (0, (API, WEB))
     assert entry(evidence, WEB).status == "unjudged"
-    assert (retests(later, *STUCK).retest(FRONTEND) is Retest.USED_UP) is is_used_up
+    assert (retests(later, *STUCK).retest(FRONTEND) is CallerRetest.USED_UP) is is_used_up
 
 
 @named_rows(
@@ -137,7 +137,7 @@ def test_a_release_that_has_redialed_is_not_fixed_by_luck():
     assert not fleet(*kills, froze(3, LETS_GO)).overview.fixed
     lucky = froze(1, replace(LETS_GO, release="3"))
     assert not fleet(*kills, lucky).overview.fixed
-    assert retests(*kills, lucky).retest(FRONTEND) is Retest.NEEDS_RELEASE
+    assert retests(*kills, lucky).retest(FRONTEND) is CallerRetest.NEEDS_RELEASE
     assert fleet(*kills, froze(1, replace(LETS_GO, release="3", queued_until=16))).overview.fixed
     left_first = replace(lucky.shown, freeze=FrozenPod(45, 30, left_service=6))
     assert fleet(*kills, replace(lucky, shown=left_first)).overview.fixed
@@ -169,8 +169,8 @@ def test_letting_go_of_a_pod_that_is_still_listed_may_be_luck():
 
 def test_only_three_redialing_releases_get_a_retest():
     redials = [froze(days, replace(REDIALS, release=f"r{days}")) for days in (3, 2, 1)]
-    assert retests(*STUCK, *redials[:2]).retest(FRONTEND) is Retest.NEEDS_RELEASE
-    assert retests(*STUCK, *redials).retest(FRONTEND) is Retest.USED_UP
+    assert retests(*STUCK, *redials[:2]).retest(FRONTEND) is CallerRetest.NEEDS_RELEASE
+    assert retests(*STUCK, *redials).retest(FRONTEND) is CallerRetest.USED_UP
 
 
 def test_a_witness_confirms_the_fix_of_a_caller_that_redials():

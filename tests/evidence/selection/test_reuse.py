@@ -8,9 +8,9 @@ from chaosd.evidence.fleet.progress import Standing
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.selection.past_kills import (
     LedgerSummaries,
-    records_of,
     summarize_kill,
     summarize_kills,
+    unpack_records,
 )
 from chaosd.evidence.selection.standings import Standings
 from chaosd.ledger.failure_kind import FailureKind
@@ -73,5 +73,5 @@ def test_an_intent_is_summarized_again_only_if_it_changed_or_left_the_ledger():
 def test_similar_records_take_less_memory_together_and_stay_whole():
     together = [*summarize_kills([FAILED, PASSED])]
     (alone,) = summarize_kill(PASSED)
-    assert [*records_of(together)] == [FAILED, PASSED]
+    assert [*unpack_records(together)] == [FAILED, PASSED]
     assert len(together[1].record) < len(alone.record) / 2

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.wording.measurement import describe_failure
-from chaosd.evidence.wording.overall import serving_of
+from chaosd.evidence.wording.overall import sum_up_serving
 from chaosd.ledger.shown import Burst, FrozenPod, KeptConnection, Served, Shown
 from tests.evidence.every_kill import DOOR, GOOD, KILLS, LAGGING, REQUESTS
 from tests.outputs.stories import INTENTS, NOT_SERVED
@@ -20,11 +20,11 @@ BLIP = KeptConnection(tries=50, failed=2, failures=Burst(1.0, 1.3, 2))
 def test_a_cut_names_its_dependency_once(name):
     """The report lists the last cut from each dependency, one after the other."""
     for intent in (KILLS[name], witnessed(KILLS[name], SOUND)):
-        assert serving_of(intent)[1].count("the cut from dns") == 1
+        assert sum_up_serving(intent)[1].count("the cut from dns") == 1
 
 
 def test_an_unmeasured_cut_has_a_subject_after_the_witness():
-    _, text = serving_of(witnessed(KILLS["cut, no packets"], SOUND))
+    _, text = sum_up_serving(witnessed(KILLS["cut, no packets"], SOUND))
     assert "; it was not measured in the cut" in text
 
 
@@ -44,5 +44,5 @@ def test_a_failure_begins_with_the_view_that_failed(shown, reason):
 def test_an_unmeasured_freeze_gives_the_limit_beside_its_failures():
     check = replace(REQUESTS, served=Served.NOT_MEASURED, why="the freeze ended early")
     shown = Shown(checks={WEB: check}, freeze=FrozenPod(25, 30, callers_failed=24))
-    _, text = serving_of(replace(INTENTS["freeze"], shown=shown))
+    _, text = sum_up_serving(replace(INTENTS["freeze"], shown=shown))
     assert "test requests failed for 24 s (the limit is 30 s)" in text

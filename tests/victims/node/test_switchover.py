@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from chaosd.config.model import BudgetMode, NodeRules
-from chaosd.evidence.wording.overall import serving_of
+from chaosd.evidence.wording.overall import sum_up_serving
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.ledger.shown import Served
 from chaosd.reasons import Code
@@ -48,7 +48,7 @@ def test_the_old_primary_is_evicted_after_the_switchover_whose_outage_counts() -
     scene.run(HOLD + 30)
     intent = only(scene)
     assert (taints(scene), intent.verdict) == ([], Verdict.RECOVERED)
-    assert (intent.shown.witnesses[PG].outage, serving_of(intent)[0]) == (12, Served.YES)
+    assert (intent.shown.witnesses[PG].outage, sum_up_serving(intent)[0]) == (12, Served.YES)
 
 
 @pytest.mark.parametrize("has_budget", [True, False])
@@ -67,7 +67,7 @@ def test_a_switchover_that_hangs_evicts_nothing_and_is_a_failure() -> None:
     scene.cluster.witnesses[PG].fail(1000)
     scene.run(HALF_DEADLINE + 5)
     assert (taints(scene), pods_on(scene)) == ([], ["pg"])
-    assert (only(scene).result, serving_of(only(scene))[0]) == (Result.KILLED, Served.NO)
+    assert (only(scene).result, sum_up_serving(only(scene))[0]) == (Result.KILLED, Served.NO)
 
 
 def test_a_pod_that_no_budget_covers_any_more_stays_until_another_is_the_primary() -> None:
@@ -93,7 +93,7 @@ def test_a_halt_returns_the_node_and_the_database_has_not_survived_anything() ->
     scene.run(40)
     intent = only(scene)
     assert (taints(scene), intent.taken) == ([], {PG: ()})
-    served, text = serving_of(intent)
+    served, text = sum_up_serving(intent)
     assert served is Served.NOT_MEASURED
     assert "before the old primary was evicted" in text
 
@@ -182,7 +182,7 @@ def test_an_outage_that_begins_just_before_the_drain_gives_up_counts() -> None:
     scene.run(HALF_DEADLINE - 15)
     scene.cluster.witnesses[PG].fail(100)
     scene.run(150)
-    assert (only(scene).result, serving_of(only(scene))[0]) == (Result.KILLED, Served.NO)
+    assert (only(scene).result, sum_up_serving(only(scene))[0]) == (Result.KILLED, Served.NO)
 
 
 def test_the_next_leader_goes_on_waiting() -> None:

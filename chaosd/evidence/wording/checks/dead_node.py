@@ -16,11 +16,11 @@ from typing import override
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.dead_node import DeadNodeCheck
-from chaosd.evidence.checks.service import BEYOND_ENDPOINTS, step_past_proxy
+from chaosd.evidence.checks.service import STEPS_TO_SEND_REQUESTS, step_past_proxy
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.figures import describe_tries, in_seconds
 from chaosd.evidence.timeline.context import TimelineContext
-from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, by_time, point, time_span
+from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, by_time, mark_moment, time_span
 from chaosd.evidence.wording.checks.base import REPEAT
 from chaosd.evidence.wording.checks.service import ServingWording
 from chaosd.ledger.dead_node import DeadPods
@@ -102,8 +102,8 @@ class DeadNodeWording(ServingWording):
         result = self.check.result
         # Nothing was sent, so the step is what would let chaosd send requests.
         if result.method is Method.ENDPOINTS:
-            if result.cause in BEYOND_ENDPOINTS:
-                return BEYOND_ENDPOINTS[result.cause].text()
+            if result.cause in STEPS_TO_SEND_REQUESTS:
+                return STEPS_TO_SEND_REQUESTS[result.cause].text()
             if result.stops_at_proxy and not (result.cause or result.was_slow):
                 return f"{REPEAT}. For test requests, {step_past_proxy(result).text()}"
         return _STEPS.get(result.cause) or super().step_to_measure
@@ -119,7 +119,7 @@ class DeadNodeWording(ServingWording):
             yield Row("unnoticed", label, time_span(*dead.failing), marks, note=note)
         if dead.noticed is not None:
             label = f"Dead pods left the Service of {name}"
-            yield Row("noticed", label, by_time(dead.noticed), point(dead.noticed))
+            yield Row("noticed", label, by_time(dead.noticed), mark_moment(dead.noticed))
         # Two rows of failed requests need labels that tell them apart.
         has_two_rows = dead.failing and self.check.basis is not Basis.ENDPOINTS
         for entry in super().timeline(context):

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from chaosd.actions import facts_of
 from chaosd.evidence.checks.failover import (
-    SLACK,
+    SLACK_SECONDS,
     FailoverCheck,
     check_failover,
     failover_limit,
@@ -32,7 +32,7 @@ from chaosd.evidence.timeline.rows import (
     Shape,
     Tone,
     Unmeasured,
-    point,
+    mark_moment,
     whole_seconds,
 )
 from chaosd.evidence.wording.checks.base import CheckWording
@@ -122,9 +122,9 @@ class FailoverWording(CheckWording[FailoverCheck]):
         at = origin + failover.seconds
         # Of a crash, only the time of its confirmation is stored, so `at` is an upper bound.
         if facts.ends_container:
-            marks = (Mark(Shape.SOMETIME, failover.seconds, at), *point(at))
+            marks = (Mark(Shape.SOMETIME, failover.seconds, at), *mark_moment(at))
             return replace(row, when=f"by {whole_seconds(math.ceil(at))}", marks=marks)
-        return replace(row, when=f"about {whole_seconds(at)}", marks=point(at))
+        return replace(row, when=f"about {whole_seconds(at)}", marks=mark_moment(at))
 
     @property
     @override
@@ -136,7 +136,10 @@ class FailoverWording(CheckWording[FailoverCheck]):
         """Say what the figures of a witness (the owner's test client) don't show; else None."""
         failover = self._failover
         # The witness has timed the outage. The gap is news only if it was clearly longer.
-        if not failover.is_label_stale and seconds_leaderless(failover) > witnessed.outage + SLACK:
+        if (
+            not failover.is_label_stale
+            and seconds_leaderless(failover) > witnessed.outage + SLACK_SECONDS
+        ):
             return self.cost()
         return "no other pod took over" if self.check.has_same_leader else None
 

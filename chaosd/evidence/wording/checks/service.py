@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from typing import override
 
 from chaosd.actions import facts_of
-from chaosd.evidence.checks.service import BEYOND_ENDPOINTS, ServingCheck, step_past_proxy
+from chaosd.evidence.checks.service import STEPS_TO_SEND_REQUESTS, ServingCheck, step_past_proxy
 from chaosd.evidence.codes import CUTS_REQUESTS, facts_of_weakness
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.figures import (
@@ -25,13 +25,13 @@ from chaosd.evidence.figures import (
     describe_tries,
     name_health_check,
 )
-from chaosd.evidence.limits import CRASH_LIMIT, EVICTION_LIMIT
+from chaosd.evidence.limits import CRASH_LIMIT_SECONDS, EVICTION_LIMIT_SECONDS
 from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
 from chaosd.evidence.timeline.service import ServiceRows
 from chaosd.evidence.wording.checks.base import CheckWording
-from chaosd.evidence.workers import describe_sign
+from chaosd.evidence.workers import explain_why_worker
 from chaosd.ledger.proxied import Reach
 from chaosd.ledger.shown import CheckCause, Method, Routing, Served
 from chaosd.ledger.witnessed import Witnessed
@@ -117,7 +117,7 @@ class ServingWording(CheckWording[ServingCheck]):
     def _why_tries_say_nothing(self) -> str | None:
         """A clause in place of figures that would mean nothing; None if they mean something."""
         result = self.check.result
-        if (sign := describe_sign(result)) and not self._has_worker_cost:
+        if (sign := explain_why_worker(result)) and not self._has_worker_cost:
             return f"{sign}, so chaosd treats it as a worker, whose jobs no test request can check"
         if result.served is Served.NO_SERVICE:
             return "it has no Service, so chaosd sent it no test requests"
@@ -161,7 +161,7 @@ class ServingWording(CheckWording[ServingCheck]):
         # The loss of a leader or of all pods isn't judged here, and a freeze has its own limit.
         if kind.costs_an_outage or facts.lasts:
             return ""
-        limit = CRASH_LIMIT if facts.ends_container else EVICTION_LIMIT
+        limit = CRASH_LIMIT_SECONDS if facts.ends_container else EVICTION_LIMIT_SECONDS
         if result.served is Served.YES:
             of_what = "" if result.seconds else " of failures"
             return f", which is within the limit of {limit:g} s{of_what}"
@@ -261,7 +261,7 @@ class ServingWording(CheckWording[ServingCheck]):
             # Such a Service would send chaosd only to the pods on chaosd's own node.
             if Routing.NODE_LOCAL in result.routing:
                 return Step.ADD_WITNESS.text()
-            return BEYOND_ENDPOINTS.get(result.cause, Step.ADD_PATH).text()
+            return STEPS_TO_SEND_REQUESTS.get(result.cause, Step.ADD_PATH).text()
         if result.cause is not CheckCause.UNPROBED:
             return super().step_to_measure
         # Nothing failed, but the readiness probe is missing or only connects.
