@@ -233,7 +233,7 @@ def _assess_if_recovered(kill: Kill, workload: str, shown: Shown) -> WorkloadAss
         stayed_down=own_verdict == Verdict.NOT_RECOVERED,
         measurement=measurement,
         revision=kill.revision if is_aimed_at else Revision("", check.setup, check.stable_setup),
-        seconds=kill.seconds if is_aimed_at else None,
+        recovery_seconds=kill.seconds if is_aimed_at else None,
         why=why,
         shown=measurement.checks.main.shown if is_aimed_at else Shown(),
         policy=kill.policy,

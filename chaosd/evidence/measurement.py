@@ -162,7 +162,7 @@ def _combine_beside_witness(checks: CombinedChecks, witnessed: Witnessed) -> Com
     beside = main.beside(witnessed)
     # The witness of a workload without data may never have reached the victim. So it replaces no
     # result, unless the main check could not have decided anyway.
-    if not (main.keeps_data or beside.defers):
+    if not (main.keeps_data or beside.defers_to_witness):
         return checks
     unexcused = [check for check in additional if not check.is_excused_by(witnessed)]
     if not beside.is_replaced:

@@ -64,7 +64,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     """Whether it is known to have missed the deadline. Both are false if nobody can tell."""
     revision: Revision = UNKNOWN
     """The release and the setup that it had."""
-    seconds: int | None = None
+    recovery_seconds: int | None = None
     """How long the recovery took; None if there was none, or the kill was aimed at another."""
     why: str = ""
     """Why it didn't recover, and which probes failed."""
@@ -151,7 +151,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         return nouns(self.kind, without_drain=self.without_drain)
 
     @property
-    def subject(self) -> str | None:
+    def dependency(self) -> str | None:
         """The dependency that the workload was cut off from; None for other kinds of failure."""
         return self.checks.main.subject
 
@@ -194,7 +194,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         if facts.retest is not Retest.PASSES:
             return (facts.ruled_out_with or weakness.key) in self.shown.passed
         # Otherwise the same test must pass, and neither show the weakness nor leave it open.
-        is_repeat = (self.kind, self.subject) == (earlier.kind, earlier.subject)
+        is_repeat = (self.kind, self.dependency) == (earlier.kind, earlier.dependency)
         suspected = {*self.shown.unknown, *(shown.key for shown in self.weaknesses)}
         return is_repeat and self.has_withstood and weakness.key not in suspected
 

@@ -103,7 +103,7 @@ def _invent_flawless_samples(destination: Destination, seconds: float) -> Observ
         tries=[Sample(at, status=status) for at in times],
         snapshots=[EndpointSnapshot(at, is_victim_listed=at <= BASELINE) for at in times],
         recovered_at=end,
-        of_victim=of_victim if destination.route.reaches_application else (),
+        victim_tries=of_victim if destination.route.reaches_application else (),
     )
 
 
@@ -118,7 +118,7 @@ def _predict_service_check(
     # Requests in flight are tested only if the owner has named a slow path, and one pod is evicted.
     if subject.slow_path is None or not follows_shutdown(policy):
         return shown
-    if why := serving.blind or why_no_slow_requests(serving, subject.slow_path):
+    if why := serving.why_blind or why_no_slow_requests(serving, subject.slow_path):
         return replace(shown, unknown={CUTS_REQUESTS: why})
     return replace(shown, passed={CUTS_REQUESTS: ""})
 
@@ -129,7 +129,7 @@ def _predict_freeze(
     """Predict the checks of a freeze: of the Service, and of the frozen pod's real callers."""
     serving = destination.serving
     # The Service or port that the owner chose can't be checked. The Service check says why.
-    if serving.bad_choice:
+    if serving.why_bad_choice:
         return _predict_service_check(policy, subject, pod, destination)
     seconds = policy.hold.total_seconds()
     end = BASELINE + seconds
@@ -145,11 +145,11 @@ def _predict_freeze(
 def _predict_callers(pod: ServingPod, ports: Ports, hold: Hold) -> RealCallers:
     """Judge invented callers of a frozen pod: one sends to each port, and lets go at once."""
     peers = tuple(Peer(_ANY_ADDRESS, port, first_sent=0, closed=0) for port in ports.judged)
-    summary = Summary(until=hold.thawed - hold.began, peers=peers)
+    summary = Summary(until=hold.thawed_at - hold.began_at, peers=peers)
     if pod.spec.host_network:
         summary = Summary(problem=HOST_NETWORK)
     caller = Identity(f"{pod.namespace}/Deployment/caller", has_opted_in=True)
-    return judge_callers(summary, Terms(hold.limit - hold.began, ports), {_ANY_ADDRESS: caller})
+    return judge_callers(summary, Terms(hold.limit - hold.began_at, ports), {_ANY_ADDRESS: caller})
 
 
 def _predict_cut(

@@ -40,7 +40,7 @@ def service_moments(
     hold = start_at_first_failure(hold, observed) if hold else None
     failures = [_since(began, at) for at in _list_counted_failures(observed, check, hold)]
     moments = Moments(
-        hit=_since(began, hold.began if hold else observed.kills[0].known),
+        hit=_since(began, hold.began_at if hold else observed.kills[0].confirmed_at),
         tried=_since(began, observed.tries[-1].at) if check.tries else None,
         failures=group_failures(failures),
     )
@@ -56,7 +56,9 @@ def service_moments(
 
 def _find_over_freeze_limit(observed: Observed, hold: Hold) -> float | None:
     """Return when enough tries had failed after a freeze's limit, or enough reads had no pod."""
-    reads_without_pod = [snapshot.at for snapshot in observed.snapshots if not snapshot.serving]
+    reads_without_pod = [
+        snapshot.at for snapshot in observed.snapshots if not snapshot.serving_pods
+    ]
     reached_at = []
     for times in (list_controlled_failures(observed), reads_without_pod):
         late = [at for at in times if at > hold.limit]
@@ -120,7 +122,7 @@ def _list_counted_failures(
         return []
     if hold:
         failures = (tried.at for tried in observed.tries if tried.error)
-        return [at for at in failures if hold.began <= at <= hold.ended]
+        return [at for at in failures if hold.began_at <= at <= hold.judged_until]
     failed = [tried.at for tried in observed.during if tried.error]
     counts_all = check.served is Served.NO or check.failed == len(failed)
     # Otherwise, only the failures count during which chaosd could reach the API server and

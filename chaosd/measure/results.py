@@ -45,7 +45,7 @@ def with_grace(check: ServiceCheck, serving: Serving, grace: float | None) -> Se
     """
     if check.served is not Served.NO or not serving.is_cut_short(grace):
         return check
-    given = f"{grace:g} s of its {serving.grace:g} s grace period"
+    given = f"{grace:g} s of its {serving.grace_seconds:g} s grace period"
     why = f"the test failed, but the policy gave the pod {given}"
     return replace(check.with_why(why), served=Served.NOT_MEASURED)
 

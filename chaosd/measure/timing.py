@@ -23,5 +23,5 @@ def to_boot(clock: ServerClock, at: datetime) -> float:
 
 def pause_after(clock: ServerClock, kill: KillTimes | None) -> float:
     """Return the seconds to wait before the next sample. ``kill`` is None before the kill."""
-    seconds_since_kill = clock.boot() - kill.known if kill else 0.0
+    seconds_since_kill = clock.boot() - kill.confirmed_at if kill else 0.0
     return max(SECONDS_BETWEEN_TRIES, seconds_since_kill * _BACKOFF_SHARE)

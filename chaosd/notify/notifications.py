@@ -454,7 +454,7 @@ def _notify_serving(situation: Situation, sent: SentLog) -> Iterator[Notificatio
             has_other_message = assessed.stayed_down or assessed.is_callers_fault
             may_yet_fail = not assessed.failed and is_counting_traffic(intent, situation.now)
             if assessed.is_decided and not (has_other_message or may_yet_fail):
-                source = from_dependency(assessed.subject)
+                source = from_dependency(assessed.dependency)
                 newest[workload, assessed.kind, source] = intent, kill, assessment
 
     for (workload, *_), (intent, kill, assessment) in newest.items():
@@ -480,7 +480,7 @@ class _Change(Struct, frozen=True):
 
 def _serving_keys(assessed: WorkloadAssessment) -> tuple[str, str]:
     """Return the keys for a failure, and for its end. "mended" is part of a stored key."""
-    test = f"{assessed.workload} {NOT_SERVED} {assessed.kind}{from_dependency(assessed.subject)}"
+    test = f"{assessed.workload} {NOT_SERVED} {assessed.kind}{from_dependency(assessed.dependency)}"
     return f"weakness {test}", f"mended {test}"
 
 
@@ -507,8 +507,8 @@ def _find_pass_after_failure(
     told_at = sent.notifications.get(failed_key)
     if told_at is None or not (progress := situation.judge(intent, assessed.workload)):
         return None
-    standing = progress.standing_of_failure(assessed.kind, assessed.subject)
-    test = assessed.nouns[0] + from_dependency(assessed.subject)
+    standing = progress.standing_of_failure(assessed.kind, assessed.dependency)
+    test = assessed.nouns[0] + from_dependency(assessed.dependency)
     text = f"It had not survived an earlier {test}."
     if standing is Standing.INTERMITTENT:
         text += (

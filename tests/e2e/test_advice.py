@@ -57,7 +57,7 @@ def test_the_sleep_delays_a_restart_by_no_more_than_it_says(
 
     pod = pod_of(manifest_of(deaf)["spec"]["template"]["spec"])
     patch = suggest_pod_sleep(
-        pod, pod.spec.containers[0], Serving(grace=deaf.grace), Patchable(("app",))
+        pod, pod.spec.containers[0], Serving(grace_seconds=deaf.grace), Patchable(("app",))
     )
     manifests = [manifest_of(workload) for workload in (deaf, exits, control)]
     for workload in (deaf, exits):

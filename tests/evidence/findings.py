@@ -8,7 +8,9 @@ from tests.evidence.kills import KEPT, NOW, OLD, WEB, kill
 
 
 def drops(container="app", grace=30):
-    return describe_dropped_connections(Serving(container=container, grace=grace), "it stopped")
+    return describe_dropped_connections(
+        Serving(container=container, grace_seconds=grace), "it stopped"
+    )
 
 
 def showed(days, *weaknesses, check=KEPT, passed=(), workload=WEB, witnessed=None, **more):

@@ -33,11 +33,11 @@ GRACE = "terminationGracePeriodSeconds"
 _NAMES = ("app", "proxy", "sql-proxy", "no", "123", "1e3", "null", "y")
 _PATHS = ("/", "/ready", "/a,b:c?d={e}")
 _LATE_START = Timeline(
-    successor=[Sample(6, "refused", refused=True), Sample(7)],
+    successor=[Sample(6, "refused", is_refused=True), Sample(7)],
     snapshots=[
-        EndpointSnapshot(0, ready=0),
-        EndpointSnapshot(2, ready=0),
-        EndpointSnapshot(3, successor=True),
+        EndpointSnapshot(0, ready_pods=0),
+        EndpointSnapshot(2, ready_pods=0),
+        EndpointSnapshot(3, is_successor_ready=True),
     ],
 )
 
@@ -89,11 +89,15 @@ def advise(spec: Json, random: Random) -> Iterator[tuple[str, str]]:
     serving = Serving("web", server.ports[0].container_port, server.name, spec[GRACE])
     request = random.choice((None, Request(path=random.choice(_PATHS), host="web")))
     killed = {"name": server.name, "state": {"terminated": {"exitCode": 137}}}
-    ending = PodExit(serving.grace, serving.grace + 1, (msgspec.convert(killed, ContainerStatus),))
+    ending = PodExit(
+        serving.grace_seconds,
+        serving.grace_seconds + 1,
+        (msgspec.convert(killed, ContainerStatus),),
+    )
     weaknesses = (
         describe_dropped_connections(serving, "it stopped"),
         *evaluate_shutdown(serving, _LATE_START, 1, request=request).weaknesses,
-        *evaluate_ending(pod, serving.grace, ending).weaknesses,
+        *evaluate_ending(pod, serving.grace_seconds, ending).weaknesses,
     )
     shown = fit_advice(
         Shown(weaknesses), pod, serving, request, keeps_data=False, patchable=patchable

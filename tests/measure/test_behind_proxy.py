@@ -210,7 +210,7 @@ def test_the_first_request_must_answer_2xx(answers, path):
 )
 def test_the_victim_shows_whether_the_request_could_fail(of_victim, reach):
     check = ServiceCheck(Served.YES, proxied=Proxied(Reach.TRUSTED, "nginx", "hash"))
-    observed = Observed([KILL], of_victim=of_victim)
+    observed = Observed([KILL], victim_tries=of_victim)
     assert with_reach_in_crash(check, observed).proxied.reach is reach
     assert with_reach_in_freeze(check, observed, 15).proxied.reach is reach
 

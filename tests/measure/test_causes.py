@@ -28,7 +28,7 @@ def answered(status: int) -> Observed:
     return Observed(
         [KillTimes(0, 0.1)],
         tries=[Sample(at, error, status=status) for at in times],
-        snapshots=[EndpointSnapshot(at, serving=2) for at in times],
+        snapshots=[EndpointSnapshot(at, serving_pods=2) for at in times],
         recovered_at=15,
     )
 
@@ -57,7 +57,7 @@ def test_evictions_and_freezes_store_the_cause(
 def test_a_new_reason_drops_the_cause_of_the_old_one() -> None:
     assert check_service(WEB, HEADLESS, replace(answered(200), recovered_at=None), 3).cause is None
     failed = ServiceCheck(Served.NO).with_why(*NOT_OPTED_IN)
-    assert with_grace(failed, replace(WEB, grace=30), 1).cause is None
+    assert with_grace(failed, replace(WEB, grace_seconds=30), 1).cause is None
 
 
 @pytest.mark.parametrize("cause", [*CheckCause, CheckCause("ofALaterRelease")])

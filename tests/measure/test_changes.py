@@ -167,8 +167,8 @@ def test_when_a_failure_passed_its_limit(
     fails: Callable[[float], bool], crash: bool, hold: Hold | None, expected: float
 ) -> None:
     tries = [Sample(step / 10, "refused" if fails(step / 10) else "") for step in range(-50, 200)]
-    snapshots = [EndpointSnapshot(step / 2, serving=int(step < 30)) for step in range(-10, 41)]
-    observed = Observed([KillTimes(0, 0.1)], tries, snapshots=snapshots, crash=crash)
+    snapshots = [EndpointSnapshot(step / 2, serving_pods=int(step < 30)) for step in range(-10, 41)]
+    observed = Observed([KillTimes(0, 0.1)], tries, snapshots=snapshots, is_crash=crash)
     assert service_moments(observed, ServiceCheck(Served.NO), 0, hold).over_limit == expected
 
 

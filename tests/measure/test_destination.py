@@ -143,7 +143,7 @@ def test_the_next_read_of_the_endpoints_stops_traffic_that_would_go_elsewhere(
     change(scene.cluster)
     scenarios.settle(scene.cluster)
     assert not destination.read_endpoints(INTERVAL)
-    assert why in str(destination.diverted)
+    assert why in str(destination.why_diverted)
     assert not destination.is_permitted
 
 
@@ -170,7 +170,7 @@ def test_a_recheck_finds_what_the_endpoints_do_not_show(
     change(scene.cluster)
     scenarios.settle(scene.cluster)
     destination.recheck()
-    assert why in str(destination.diverted)
+    assert why in str(destination.why_diverted)
     assert not any(destination.may_connect(uid) for uid in destination.pods)
 
 
@@ -216,7 +216,7 @@ def test_a_pod_that_has_ended_no_longer_owns_its_address(scene: Scene) -> None:
         scene.clock.advance(1)
         destination.recheck()
         destination.read_endpoints(INTERVAL)
-    assert "not this workload's pods" in str(destination.diverted)
+    assert "not this workload's pods" in str(destination.why_diverted)
 
 
 def test_a_slice_does_not_keep_a_deleted_pods_address_open_for_requests(scene: Scene) -> None:
@@ -238,7 +238,7 @@ def test_nothing_is_sent_while_a_read_fails(scene: Scene, resource: str) -> None
     destination.recheck()
     assert not destination.read_endpoints(INTERVAL)
     assert not destination.is_permitted
-    assert str(destination.unread).endswith("permission denied")
+    assert str(destination.why_unread).endswith("permission denied")
     scene.sandbox.api.access.allow_all()
     assert destination.read_endpoints(INTERVAL)
     assert destination.is_permitted
@@ -312,7 +312,7 @@ def test_a_sibling_can_refuse_before_or_during_the_check(
     with scene.cluster.edit(DEPLOYMENTS, "shop", "web-x0") as item:
         item["metadata"].setdefault(part, {})[key] = value
     destination.recheck()
-    assert (destination.is_permitted, why in str(destination.diverted)) == (False, True)
+    assert (destination.is_permitted, why in str(destination.why_diverted)) == (False, True)
     route = begin(scene).route
     assert (route.method, why in route.why) == (Method.ENDPOINTS, True)
 

@@ -190,7 +190,7 @@ def test_a_try_reaches_either_address_family_or_a_name(bound, address):
     with listening:
         port = listening.getsockname()[1]
         assert dial(0, address, port, None, PATIENT) == Sample(0)
-    assert dial(0, bound, port, None, PATIENT) == Sample(0, "connection refused", refused=True)
+    assert dial(0, bound, port, None, PATIENT) == Sample(0, "connection refused", is_refused=True)
 
 
 def test_the_first_failure_is_the_try_of_the_service_that_began_first():

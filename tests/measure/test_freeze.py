@@ -42,7 +42,7 @@ def observe(leaves: float, held: float = 60, replicas: int = 3) -> Observed:
         for n in range(-40, 320)
     ]
     snapshots = [
-        EndpointSnapshot(n / 2, is_victim_listed=not leaves <= n / 2 <= held, serving=2)
+        EndpointSnapshot(n / 2, is_victim_listed=not leaves <= n / 2 <= held, serving_pods=2)
         for n in range(-16, 130)
     ]
     return Observed([KillTimes(-3, 1)], tries, snapshots=snapshots)
@@ -138,8 +138,8 @@ def test_a_proxy_that_answers_for_a_frozen_pod_clears_nobody(since: float, statu
     [
         ({}, YES),
         ({"is_serving": False}, NOT_MEASURED),
-        ({"serving": Serving("web", 8080, "main", proxy="istio-proxy")}, NOT_MEASURED),
-        ({"serving": Serving("web", 8080, "main", blind="chaosd has a sidecar")}, NOT_MEASURED),
+        ({"serving": Serving("web", 8080, "main", mesh_proxy="istio-proxy")}, NOT_MEASURED),
+        ({"serving": Serving("web", 8080, "main", why_blind="chaosd has a sidecar")}, NOT_MEASURED),
     ],
     ids=["its own", "another container's", "a mesh's", "chaosd's own proxy's"],
 )
@@ -153,7 +153,7 @@ def test_a_redirect_counts_if_the_frozen_container_sends_it(
 
 def test_the_only_pod_fails_its_callers_also_without_requests() -> None:
     observed = observe(4)
-    empty = [replace(read, serving=int(read.is_victim_listed)) for read in observed.snapshots]
+    empty = [replace(read, serving_pods=int(read.is_victim_listed)) for read in observed.snapshots]
     check, _ = judge(replace(observed, tries=(), snapshots=empty), route=Route(), replicas=1)
     assert (check.served, check.method, check.seconds) == (NO, Method.ENDPOINTS, 56)
 
@@ -276,7 +276,7 @@ def test_another_service_does_not_pass_while_the_node_has_no_pod(
     held: float, back_at: float, served: Served
 ) -> None:
     observed = observe(4, held)
-    local = [replace(read, serving=not 4 <= read.at < back_at) for read in observed.snapshots]
+    local = [replace(read, serving_pods=not 4 <= read.at < back_at) for read in observed.snapshots]
     serving = Serving("plain", 8080, "main", local_service="web")
     check, _ = judge(replace(observed, snapshots=local), held, serving=serving)
     assert check.served is served

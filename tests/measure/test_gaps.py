@@ -21,13 +21,14 @@ from tests.support.sandbox import Rule
 
 WEB = Serving("web", 8080, "main")
 READS = [
-    EndpointSnapshot(at / 2, is_victim_ready=at < 0, successor=at >= 8) for at in range(-10, 60)
+    EndpointSnapshot(at / 2, is_victim_ready=at < 0, is_successor_ready=at >= 8)
+    for at in range(-10, 60)
 ]
 """Two a second. The new pod is Ready after 4 s."""
 
 
 def refusal(at: float) -> Sample:
-    return Sample(at, "connection refused", refused=True)
+    return Sample(at, "connection refused", is_refused=True)
 
 
 def connections(until: float) -> list[Sample]:
@@ -79,7 +80,7 @@ def test_unbroken_samples_have_no_gap(stopped: float) -> None:
 
 
 def test_samples_that_could_show_nothing_are_not_missed() -> None:
-    assert served_with(Timeline(), Serving("web", 8080, blind="a mesh")) is Served.YES
+    assert served_with(Timeline(), Serving("web", 8080, why_blind="a mesh")) is Served.YES
     assert served_with(Timeline([Sample(-4, "no answer within 1 s")])) is Served.YES
     assert served_with(Timeline(), grace=1) is Served.YES
 

@@ -39,7 +39,7 @@ def test_only_the_kubelets_delay_is_excused(
         [Sample(at, "refused" if 0 <= at <= failed_until else "") for at in times],
         snapshots=[EndpointSnapshot(at, is_victim_ready=at < left) for at in times[::5]],
         recovered_at=15,
-        crash=True,
+        is_crash=True,
     )
     report = ExitReport(POD)
     for at in times[::10]:

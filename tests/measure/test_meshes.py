@@ -131,8 +131,8 @@ def suggested(samples: ServiceSamples) -> str:
 @pytest.mark.parametrize("inject", INJECTORS)
 def test_probes_are_those_that_the_owner_wrote(inject: Callable[[Json], None]) -> None:
     samples = sampled(inject)
-    assert "accepts them in its place" in samples.serving.blind
-    assert "only connects" in str(samples.serving.unprobed)
+    assert "accepts them in its place" in samples.serving.why_blind
+    assert "only connects" in str(samples.serving.why_unprobed)
     assert f'httpGet: {{path: "/live", port: {PORT}}}' in suggested(samples)
 
 
@@ -204,7 +204,7 @@ def test_the_answers_of_a_proxy_do_not_pass_for_those_of_the_program(
     snapshots = [EndpointSnapshot(at / 2) for at in range(-4, 10)]
     observed = Observed([KillTimes(0, 0)], tries, snapshots=snapshots, recovered_at=3)
     check = check_service(
-        Serving("web", PORT, "main", proxy="istio-proxy"), Route(method), observed, 3
+        Serving("web", PORT, "main", mesh_proxy="istio-proxy"), Route(method), observed, 3
     )
     assert (check.served, check.method) == result
     assert why in check.why

@@ -37,7 +37,7 @@ def test_only_a_pod_that_was_in_its_service_can_leave_it() -> None:
 
 def test_uninformative_connections_give_no_moment() -> None:
     victim = [Sample(100.3), Sample(100.4, "refused"), Sample(100.5, "refused")]
-    timeline = Timeline(victim, [Sample(107.0)], [EndpointSnapshot(106.0, successor=True)])
+    timeline = Timeline(victim, [Sample(107.0)], [EndpointSnapshot(106.0, is_successor_ready=True)])
     seen = with_pods(Moments(), timeline, BEGAN, is_blind=False)
     assert seen == Moments(accepted=0.3, refused=0.4, successor=6, serving=7)
     assert with_pods(Moments(), timeline, BEGAN, is_blind=True) == Moments(successor=6)

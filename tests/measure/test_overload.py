@@ -34,7 +34,7 @@ def observe(controls, *, failing=(1, 20), read_took=0.0):
         kills=[KillTimes(0, 0.1)],
         tries=samples(*failing, every=0.1),
         controls=mark_overload({"web-b": controls}, 0, RECOVERED_AT),
-        snapshots=[EndpointSnapshot(each.at, took=read_took) for each in samples(0, 0)],
+        snapshots=[EndpointSnapshot(each.at, read_seconds=read_took) for each in samples(0, 0)],
         recovered_at=RECOVERED_AT,
     )
 

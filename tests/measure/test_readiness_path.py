@@ -126,7 +126,7 @@ def test_only_a_stopping_pods_own_503_is_excused(observed, is_direct, outcome):
 
 def test_a_probe_that_redirects_confirms_the_fix_of_its_own_failure():
     def evict(days, until, **more):
-        observed = observe(until, Sample(0, "refused", refused=True))
+        observed = observe(until, Sample(0, "refused", is_refused=True))
         tries = [replace(each, status=302) if each.status else each for each in observed.tries]
         observed = Observed([KILL], tries, (), observed.snapshots, 15)
         check = check_service(SERVING, Route(Method.PROBE_PATH), observed, 2)
@@ -149,7 +149,11 @@ def own_port(answer):
         "Envoy passed it on": (True, {}, "recovered"),
         "Envoy passed on another proxy's": (True, {"trusts_mark": False}, "unmeasured"),
         "its own port says the same": (False, own_port(Sample(0, "", 503)), "recovered"),
-        "its own port is closed": (False, own_port(Sample(0, "refused", refused=True)), "failed"),
+        "its own port is closed": (
+            False,
+            own_port(Sample(0, "refused", is_refused=True)),
+            "failed",
+        ),
         "its own port serves": (False, own_port(Sample(0, "", 200)), "failed"),
         "its own port is silent": (False, own_port(Sample(0, "no answer")), "unmeasured"),
     },

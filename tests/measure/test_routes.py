@@ -101,7 +101,7 @@ def test_a_service_with_two_address_families_counts_each_pod_once() -> None:
     dual = [replace(behind("dual", "12"), address_type=family) for family in ("IPv4", "IPv6")]
     assert choose_serving(pod(), [*dual, behind("web", "123")]).service == "web"
     alone = [replace(behind("web", "1"), address_type=family) for family in ("IPv4", "IPv6")]
-    assert choose_serving(pod(), alone).alone
+    assert choose_serving(pod(), alone).is_only_pod
 
 
 def test_a_sidecar_answers_in_the_place_of_its_pod() -> None:
@@ -110,7 +110,7 @@ def test_a_sidecar_answers_in_the_place_of_its_pod() -> None:
     item = msgspec.to_builtins(pod())
     item["spec"]["initContainers"] = [sidecar]
     meshed = msgspec.convert(item, ServingPod, strict=False)
-    assert "istio-proxy" in choose_serving(meshed, [behind(name="http")]).blind
+    assert "istio-proxy" in choose_serving(meshed, [behind(name="http")]).why_blind
 
 
 @pytest.mark.parametrize(
@@ -127,7 +127,7 @@ def test_a_sidecar_answers_in_the_place_of_its_pod() -> None:
 def test_ready_means_serving_only_with_a_probe_that_calls_the_server(
     probes: dict[str, Any], why: str | None
 ) -> None:
-    unprobed = choose_serving(pod(ports=[PORT], **probes), [behind(name="http")]).unprobed
+    unprobed = choose_serving(pod(ports=[PORT], **probes), [behind(name="http")]).why_unprobed
     assert unprobed is None if why is None else why in str(unprobed)
 
 

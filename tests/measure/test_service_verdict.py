@@ -30,7 +30,7 @@ from tests.evidence.kills import checked
 from tests.support.tables import named_rows
 
 WEB = Serving("web", 8080, "main")
-UNPROBED = replace(WEB, unprobed="container main has no readiness probe")
+UNPROBED = replace(WEB, why_unprobed="container main has no readiness probe")
 YES, NO, NOT_MEASURED = Served.YES, Served.NO, Served.NOT_MEASURED
 
 
@@ -43,7 +43,7 @@ def snapshots(
     empty: Callable[[float], bool] = lambda _: False, end: int = 20
 ) -> list[EndpointSnapshot]:
     times = [number / 2 for number in range(-10, end * 2 + 1)]
-    return [EndpointSnapshot(at, serving=0 if empty(at) else 2) for at in times]
+    return [EndpointSnapshot(at, serving_pods=0 if empty(at) else 2) for at in times]
 
 
 def check(
@@ -96,7 +96,7 @@ def test_the_figures_are_those_since_the_kill() -> None:
 def test_a_crash_may_cost_three_seconds_from_the_helpers_signal(
     fails: Callable[[float], bool], served: Served
 ) -> None:
-    assert check(tries=tries(fails), kills=[KillTimes(0, 4)], crash=True).served is served
+    assert check(tries=tries(fails), kills=[KillTimes(0, 4)], is_crash=True).served is served
 
 
 FAILING = tries(every_third(2, 9))
@@ -121,7 +121,7 @@ FAILING = tries(every_third(2, 9))
         (
             {
                 "tries": FAILING,
-                "snapshots": [replace(snapshot, took=2) for snapshot in snapshots()],
+                "snapshots": [replace(snapshot, read_seconds=2) for snapshot in snapshots()],
             },
             "API server",
         ),
@@ -157,7 +157,7 @@ def test_failures_without_a_control_are_inconclusive(seen: dict[str, Any], why: 
             {"served": UNPROBED, "method": Method.ENDPOINTS},
             "no readiness probe",
         ),
-        "Service for one pod": ({"served": replace(WEB, alone=True)}, "for this pod alone"),
+        "Service for one pod": ({"served": replace(WEB, is_only_pod=True)}, "for this pod alone"),
         "always 404": (
             {"method": Method.PATH, "tries": [replace(attempt, status=404) for attempt in tries()]},
             "404",
@@ -218,7 +218,7 @@ def controls(error: Callable[[float], Sample | None]) -> list[Sample]:
     ("error", "served"),
     [
         (lambda at: Sample(at, "status 503", 503) if 2 <= at <= 9 else None, NO),
-        (lambda at: Sample(at, "refused", refused=True) if 2 <= at <= 9 else None, NO),
+        (lambda at: Sample(at, "refused", is_refused=True) if 2 <= at <= 9 else None, NO),
         (lambda at: Sample(at, "connection reset"), NO),
         (lambda at: Sample(at, "no answer") if 2 <= at <= 9 else None, NOT_MEASURED),
     ],
@@ -243,7 +243,7 @@ def test_only_controls_that_fall_silent_excuse_failures(
 def test_a_primary_that_was_drawn_by_chance_may_fail_over(
     down: int, outcome: Outcome, seen: str
 ) -> None:
-    primary = replace(WEB, alone=True, by_role=True)
+    primary = replace(WEB, is_only_pod=True, by_role=True)
     reads = snapshots(lambda at: 0 < at < down, end=20 if down == 99 else 60)
     observed = Observed([KillTimes(0, 0.1)], snapshots=reads, recovered_at=15)
     measured = allow_for_failover(check_service(primary, Route(), observed, 3), primary, observed)

@@ -163,13 +163,13 @@ def test_a_bad_choice_is_not_measured_and_nothing_else_is_checked(value: str, wh
 
 def test_a_services_port_number_is_not_guessed_from_its_slice() -> None:
     served = chosen(exposed("web", "http"), is_readable=False, service="web:8080")
-    assert "could not read Service web" in str(served.bad_choice)
+    assert "could not read Service web" in str(served.why_bad_choice)
 
 
 def test_a_database_gets_no_connections_even_if_its_owner_chose_its_port() -> None:
     served = chosen(exposed("web", "http mysql"), service="web:mysql", path="/")
     assert (served.service, served.port) == ("web", 0)
-    assert "port mysql of Service web doesn't say that it speaks HTTP" in served.blind
+    assert "port mysql of Service web doesn't say that it speaks HTTP" in served.why_blind
 
 
 @pytest.mark.parametrize(
@@ -228,7 +228,7 @@ def test_a_readiness_gate_shows_a_balancer_even_if_no_service_can_be_read() -> N
 def test_a_slices_port_that_is_out_of_range_is_not_tried(number, owner):
     service, part = exposed("web", "http")
     served = chosen((service, replace(part, ports=(replace(part.ports[0], port=number),))), **owner)
-    assert served.blind
+    assert served.why_blind
     assert not served.port
 
 

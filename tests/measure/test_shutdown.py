@@ -18,7 +18,7 @@ WEB = Serving("web", 8080, "main")
 
 
 def refusal(at: float) -> Sample:
-    return Sample(at, "connection refused", refused=True)
+    return Sample(at, "connection refused", is_refused=True)
 
 
 def connections(until: float, start: float = -5.0, end: float = 40.0) -> list[Sample]:
@@ -68,7 +68,7 @@ def test_a_pod_that_accepts_connections_until_it_is_gone_drops_none() -> None:
 
 def test_a_short_grace_period_is_made_longer_by_the_sleep() -> None:
     """Or the sleep would use it up, and each pod would be killed at its end."""
-    short = msgspec.structs.replace(WEB, grace=12)
+    short = msgspec.structs.replace(WEB, grace_seconds=12)
     (weakness,) = evaluate_shutdown(short, Timeline(connections(0.1)), 2).weaknesses
     assert "terminationGracePeriodSeconds: 22\n" in weakness.remedy
 
@@ -120,7 +120,7 @@ def test_a_pod_that_never_accepted_connections_did_not_stop_accepting_them() -> 
 
 def test_a_fix_is_detected_even_where_connections_are_uninformative() -> None:
     """Else a workload in a mesh would keep its weaknesses for good."""
-    meshed = Serving("web", 8080, blind="istio-proxy accepts them in its place")
+    meshed = Serving("web", 8080, why_blind="istio-proxy accepts them in its place")
     assert evaluate_shutdown(meshed, Timeline(snapshots=begun(4, 4)[1]), 2).passed == {
         "noReadyEndpoint": "its Service always had a ready pod",
     }
@@ -130,7 +130,7 @@ def test_a_fix_is_detected_even_where_connections_are_uninformative() -> None:
 def test_the_time_without_any_ready_pod_is_measured(replicas: int, remedy: str) -> None:
     """The longest in one piece; a single check that finds none may be a moment."""
     snapshots = [
-        EndpointSnapshot(at / 2, ready=int(at / 2 < 1 or at / 2 >= 22 or at == 20))
+        EndpointSnapshot(at / 2, ready_pods=int(at / 2 < 1 or at / 2 >= 22 or at == 20))
         for at in range(60)
     ]
     (weakness,) = evaluate_shutdown(
@@ -139,7 +139,7 @@ def test_the_time_without_any_ready_pod_is_measured(replicas: int, remedy: str) 
     assert weakness == Weakness(
         "noReadyEndpoint", "no pod of Service web was ready for 11 s", remedy
     )
-    blink = [EndpointSnapshot(at / 2, ready=int(at != 9)) for at in range(60)]
+    blink = [EndpointSnapshot(at / 2, ready_pods=int(at != 9)) for at in range(60)]
     assert (
         evaluate_shutdown(WEB, Timeline(connections(50), snapshots=blink), replicas).weaknesses
         == ()
@@ -171,7 +171,10 @@ def test_a_shortened_grace_period_is_not_blamed_on_the_workload() -> None:
 
 def test_a_slow_response_is_dated_at_its_request() -> None:
     """So the victim wasn't listed for 4 s, and its sleep of 5 s is enough."""
-    snapshots = [EndpointSnapshot(4.0, took=4.5), EndpointSnapshot(4.5, is_victim_ready=False)]
+    snapshots = [
+        EndpointSnapshot(4.0, read_seconds=4.5),
+        EndpointSnapshot(4.5, is_victim_ready=False),
+    ]
     assert evaluate_shutdown(WEB, Timeline(connections(5), snapshots=snapshots), 2).weaknesses == ()
 
 
@@ -195,7 +198,7 @@ def test_a_new_pod_that_is_not_reached_at_first_is_neither_blamed_nor_cleared() 
 @pytest.mark.parametrize("unprobed", ["it has no readiness probe", None])
 def test_accepted_connections_clear_only_a_pod_whose_probe_calls_it(unprobed: str | None) -> None:
     """A server may accept connections, and answer 503 while it warms up."""
-    served = msgspec.structs.replace(WEB, unprobed=unprobed)
+    served = msgspec.structs.replace(WEB, why_unprobed=unprobed)
     successor, snapshots = begun(4, 3.9)
     result = evaluate_shutdown(served, Timeline(connections(12), successor, snapshots), 2)
     assert ("readyTooEarly" in result.passed) is (unprobed is None)
@@ -217,7 +220,7 @@ def test_errors_on_the_owners_path_show_a_pod_that_is_ready_too_early() -> None:
 
 def test_a_service_for_one_pod_of_several_may_be_empty() -> None:
     """Each member of a database may have one."""
-    own = msgspec.structs.replace(WEB, alone=True)
-    away = Timeline(snapshots=[EndpointSnapshot(at, ready=0) for at in range(10)])
+    own = msgspec.structs.replace(WEB, is_only_pod=True)
+    away = Timeline(snapshots=[EndpointSnapshot(at, ready_pods=0) for at in range(10)])
     assert evaluate_shutdown(own, away, 2).weaknesses == ()
     assert evaluate_shutdown(own, away, 1).weaknesses != ()

@@ -45,7 +45,7 @@ def spec_of(application, proxy, *others, **probes):
 
 def serving_of(spec, port=8080):
     shape = shape_of(pod_of(spec), port)
-    return Serving("menu", port, shape.front or "kitchen", shape=shape, blind=shape.mesh or "")
+    return Serving("menu", port, shape.front or "kitchen", shape=shape, why_blind=shape.mesh or "")
 
 
 def order_of(spec):

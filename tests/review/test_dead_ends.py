@@ -131,8 +131,8 @@ def is_crashed_again(route, *early, **serving):
     """After a crash in which all tries but the ``early`` ones succeeded."""
     times = [number / 10 for number in range(-40, 200)]
     tries = [*early, *map(Sample, times)]
-    snapshots = [EndpointSnapshot(at, serving=2) for at in times]
-    observed = Observed([KillTimes(0, 0.1)], tries, (), snapshots, recovered_at=15, crash=True)
+    snapshots = [EndpointSnapshot(at, serving_pods=2) for at in times]
+    observed = Observed([KillTimes(0, 0.1)], tries, (), snapshots, recovered_at=15, is_crash=True)
     check = check_service(Serving("web", 8080, "main", **serving), route, observed, 3)
     return after_one("crash", check)[1].attempt().intent is not None
 
@@ -158,7 +158,10 @@ def test_a_later_rate_limit_is_no_dead_end(status, is_repeated):
         route = TO_APPLICATION.without_request(why, can_connect=can_connect)
         assert is_crashed_again(route) is is_repeated
     assert is_crashed_again(TO_APPLICATION, answer) is is_repeated
-    only_proxy_is_probed = {"unprobed": "main has no readiness probe", "has_http_readiness": True}
+    only_proxy_is_probed = {
+        "why_unprobed": "main has no readiness probe",
+        "has_http_readiness": True,
+    }
     assert is_crashed_again(TO_APPLICATION, answer, **only_proxy_is_probed) is is_repeated
 
 

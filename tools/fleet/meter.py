@@ -91,12 +91,12 @@ class _Script:
             snapshots=observed.snapshots,
         )
         shown = evaluate_shutdown(serving, timeline, self._subject.replicas, request=request)
-        shown = merge(shown, evaluate_ending(self._pod, serving.grace, self._exit()))
+        shown = merge(shown, evaluate_ending(self._pod, serving.grace_seconds, self._exit()))
         shown = fit_advice(shown, self._pod, serving, request, keeps_data=False)
         return self._add_check(shown, self._check(observed), observed)
 
     def crash(self) -> Shown:
-        observed = replace(_observe([(0, 0.5)], listed_until=0.5, end=_END), crash=True)
+        observed = replace(_observe([(0, 0.5)], listed_until=0.5, end=_END), is_crash=True)
         return self._add_check(Shown(), self._check(observed), observed)
 
     def freeze(self, seconds: float) -> Shown:
@@ -110,8 +110,8 @@ class _Script:
 
     def _exit(self) -> PodExit:
         if IGNORES_SIGTERM not in self._weaknesses:
-            return PodExit(ended=1 if DROPS_CONNECTIONS in self._weaknesses else _EXIT)
-        grace = self._serving.grace
+            return PodExit(ended_at=1 if DROPS_CONNECTIONS in self._weaknesses else _EXIT)
+        grace = self._serving.grace_seconds
         killed = ContainerState(terminated=Terminated(exit_code=137))
         return PodExit(grace, grace + 1, (ContainerStatus(self._container.name, state=killed),))
 
@@ -131,7 +131,7 @@ def _observe(failing: Sequence[_Span], listed_until: float, end: float) -> Obser
             tried.at,
             is_victim_ready=tried.at <= listed_until,
             is_victim_listed=tried.at <= listed_until,
-            successor=tried.at >= _SUCCESSOR_READY,
+            is_successor_ready=tried.at >= _SUCCESSOR_READY,
         )
         for tried in tries
     ]
@@ -141,7 +141,7 @@ def _observe(failing: Sequence[_Span], listed_until: float, end: float) -> Obser
 def _tries(begin: float, end: float, failing: Sequence[_Span]) -> list[Sample]:
     steps = range(int(begin * _SAMPLES_PER_SECOND), int(end * _SAMPLES_PER_SECOND) + 1)
     return [
-        Sample(at, "connection refused", refused=True)
+        Sample(at, "connection refused", is_refused=True)
         if any(first <= at <= last for first, last in failing)
         else Sample(at, status=200)
         for at in (step / _SAMPLES_PER_SECOND for step in steps)

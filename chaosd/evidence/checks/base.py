@@ -43,7 +43,7 @@ class BesideWitness(Struct, frozen=True, gc=False):
     """The check's blind spots, without those that the witness has seen."""
     is_replaced: bool = False
     """Whether the witness of a workload with data decides, and the check is only reported."""
-    defers: bool = False
+    defers_to_witness: bool = False
     """Whether that holds without data too, because the check could not have decided."""
     is_proof: bool = False
     """Whether a witness that saw nothing wrong is enough to have survived."""

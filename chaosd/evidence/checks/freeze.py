@@ -80,7 +80,9 @@ class FreezeCheck(ServingCheck):
             elif not witnessed.outage:
                 blind_spots.append(replace(spot, step=Step.REPEAT_FOR_WITNESS.text()))
         defers = self._defers_to_witness
-        return replace(usual, blind_spots=tuple(blind_spots), defers=defers, is_proof=is_proof)
+        return replace(
+            usual, blind_spots=tuple(blind_spots), defers_to_witness=defers, is_proof=is_proof
+        )
 
     def _list_doubts_about_witness(self) -> Iterator[BlindSpot]:
         """Yield a blind spot for each reason why the witness can't prove that it survived."""

@@ -123,7 +123,7 @@ class Finding(Struct, frozen=True):
         # The same goes for a follower of etcd and its leader, and for a reboot with a drain.
         aim = assessment.aim
         extent = aim.is_etcd_leader, aim.is_partial_drain, aim.is_without_drain
-        return assessment.kind, self.code, assessment.subject, extent
+        return assessment.kind, self.code, assessment.dependency, extent
 
     @property
     def remedy(self) -> str:
@@ -152,7 +152,7 @@ class Finding(Struct, frozen=True):
     def is_repeated_by(self, later: WorkloadAssessment) -> bool:
         """Whether a later kill caused the same kind of failure, in the same container."""
         earlier = self.assessment
-        is_same_kind = (later.kind, later.subject) == (earlier.kind, earlier.subject)
+        is_same_kind = (later.kind, later.dependency) == (earlier.kind, earlier.dependency)
         return is_same_kind and later.aim.retests(earlier.aim)
 
     def is_absent_from(self, later: WorkloadAssessment) -> bool:

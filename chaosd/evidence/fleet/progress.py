@@ -184,7 +184,7 @@ class Progress:
             lambda finding: (
                 finding.weakness is None
                 and finding.assessment.kind is kind
-                and subject in (None, finding.assessment.subject)
+                and subject in (None, finding.assessment.dependency)
             )
         )
 
@@ -394,7 +394,7 @@ class Progress:
                 seen += f". {as_sentence(outage.said).removesuffix('.')}"
             if finding.is_intermittent:
                 seen += f". {FAILS_SOMETIMES}"
-            yield Weakness(finding.code, seen, finding.remedy, finding.assessment.subject)
+            yield Weakness(finding.code, seen, finding.remedy, finding.assessment.dependency)
         yield from (finding.weakness for finding in self._open.values() if finding.weakness)
 
     @property

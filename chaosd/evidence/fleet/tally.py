@@ -206,7 +206,7 @@ def _count_kind(kills: Sequence[WorkloadAssessment], release: str) -> Tally:
         no_service=any(check.served is Served.NO_SERVICE for check in checks),
         why=explain_unmeasured(missing[0].measurement) if missing else "",
         # Only a cut has a subject, and its `why` explains its result, not its method.
-        why_method=checks[0].why if checks and checks[0].method and not newest.subject else "",
+        why_method=checks[0].why if checks and checks[0].method and not newest.dependency else "",
         latest=_describe_latest(kills),
         last_kill=newest.kill_id,
         last_failed_kill=failed[0].kill_id if failed else None,
@@ -224,7 +224,7 @@ def _describe_latest(assessments: Sequence[WorkloadAssessment]) -> str | None:
     # A cut from one dependency (its subject) says nothing about another, so each has its newest.
     newest: dict[str | None, Measurement] = {}
     for assessment in assessments:
-        newest.setdefault(assessment.subject, assessment.measurement)
+        newest.setdefault(assessment.dependency, assessment.measurement)
     measurements = islice(filter(has_figures, newest.values()), _MAX_LATEST)
     return ". It ".join(map(describe_measurement, measurements)) or None
 
@@ -248,8 +248,8 @@ def outdated_kinds(
 def recovery_times(assessments: Iterable[WorkloadAssessment]) -> tuple[int | None, int | None]:
     """Return the median and the longest recovery in seconds; both None if none was timed."""
     seconds = [
-        assessment.seconds
+        assessment.recovery_seconds
         for assessment in assessments
-        if assessment.recovered and assessment.seconds is not None
+        if assessment.recovered and assessment.recovery_seconds is not None
     ]
     return (median_low(seconds), max(seconds)) if seconds else (None, None)

@@ -52,8 +52,8 @@ def find_sparing_falls(
     """Return the falls that spare each victim. The kills can come in any order."""
     by_series: dict[Series, list[PastKill]] = {}
     for kill in sorted(kills, key=lambda kill: kill.at, reverse=True):
-        if kill.beside:  # what the kill showed of bystanders
-            by_series.setdefault(kill.beside.series, []).append(kill)
+        if kill.bystander_evidence:  # what the kill showed of bystanders
+            by_series.setdefault(kill.bystander_evidence.series, []).append(kill)
     falls: dict[str, list[Fall]] = {}
     for series in by_series.values():
         # Only the newest kills of a series are evidence.
@@ -77,8 +77,8 @@ def _find_in_series(
             unchanged = _since_last_change(kills, bystander)
             counted = [kill for kill in unchanged if not is_forgiven(bystander, kill)]
             falls = _find_weakness(counted, bystander)
-            if falls and last.beside and last in counted:
-                yield victim, _build_fall(last, last.beside, falls, counted, zone)
+            if falls and last.bystander_evidence and last in counted:
+                yield victim, _build_fall(last, last.bystander_evidence, falls, counted, zone)
 
 
 def _since_last_change(kills: Sequence[PastKill], bystander: str) -> Iterator[PastKill]:
@@ -95,7 +95,9 @@ def _since_last_change(kills: Sequence[PastKill], bystander: str) -> Iterator[Pa
 
 def _find_weakness(kills: Sequence[PastKill], bystander: str) -> Falls | None:
     """Return a bystander's falls in these kills, if they are more than chance."""
-    for falls in find_falls([kill.beside.bystanders for kill in kills if kill.beside]):
+    for falls in find_falls(
+        [kill.bystander_evidence.bystanders for kill in kills if kill.bystander_evidence]
+    ):
         if falls.workload == bystander and falls.is_weakness:
             return falls
     return None
@@ -128,7 +130,7 @@ def _build_fall(
 
 def _list_hurt(kill: PastKill) -> Sequence[Hurt]:
     """List the bystanders that fell in a kill."""
-    return kill.beside.bystanders.hurt if kill.beside else ()
+    return kill.bystander_evidence.bystanders.hurt if kill.bystander_evidence else ()
 
 
 def _revision_in(kill: PastKill, bystander: str) -> Revision:

@@ -69,7 +69,7 @@ class KnownFailures(Struct, frozen=True, dict=True):
     @cached_property
     def falls(self) -> FallsByVictim:
         """The victims whose kills take other workloads down too."""
-        watched = [kill for kill in self.kills if kill.beside and self._is_recent(kill)]
+        watched = [kill for kill in self.kills if kill.bystander_evidence and self._is_recent(kill)]
         return find_sparing_falls(watched, self._is_forgiven, self.zone)
 
     def _still_counts(self, kill: PastKill) -> bool:

@@ -82,7 +82,7 @@ class PastKill(Struct, frozen=True, gc=False):
     """How it exited, if it is a worker and was evicted."""
     freeze: PastFreeze | None = None
     """What its callers did, if it was frozen."""
-    beside: BystanderEvidence | None = None
+    bystander_evidence: BystanderEvidence | None = None
     """What other workloads did, if the kill was aimed at this one."""
 
     # For ``after``.
@@ -206,13 +206,17 @@ def summarize_kill(kill: Kill, zone: str = "UTC", dictionary: bytes = b"") -> It
     # The workload that a kill was aimed at has had its turn in the queue, even without a result.
     if target not in assessment.workloads:
         turn = PastKill(kill.id, target, intended, kill.at, policy, revision)
-        yield replace(turn, freeze=freeze, beside=beside, record=record, dictionary=dictionary)
+        yield replace(
+            turn, freeze=freeze, bystander_evidence=beside, record=record, dictionary=dictionary
+        )
     for workload, assessed in assessment.workloads.items():
         has_caveat = bool(assessment.caveats_of(workload))
         summary = _summarize_result(kill, assessed, zone, has_caveat=has_caveat)
         if workload == target:
             worker = assessed.worker if follows_pod(kill.kind) else None
-            summary = replace(summary, kind=intended, freeze=freeze, worker=worker, beside=beside)
+            summary = replace(
+                summary, kind=intended, freeze=freeze, worker=worker, bystander_evidence=beside
+            )
         yield replace(summary, record=record, dictionary=dictionary)
 
 
@@ -235,7 +239,7 @@ def summarize_for_sparing(kills: Iterable[Kill], zone: str = "UTC") -> list[Past
         if kill.worker
         or kill.freeze
         or kill.awaits_repeat
-        or (kill.beside and kill.id in compared)
+        or (kill.bystander_evidence and kill.id in compared)
         # An open failure.
         or (kill.id, kill.workload) in standing
         # The last pass among those that were measured alike.
@@ -249,8 +253,8 @@ def _find_compared(kills: Iterable[PastKill]) -> set[str]:
     """Return the IDs of each victim's newest kills, which show who else goes down with it."""
     by_series: dict[Series, list[str]] = {}
     for kill in sorted(kills, key=lambda kill: kill.at, reverse=True):
-        if kill.beside:
-            by_series.setdefault(kill.beside.series, []).append(kill.id)
+        if kill.bystander_evidence:
+            by_series.setdefault(kill.bystander_evidence.series, []).append(kill.id)
     return {kill_id for ids in by_series.values() for kill_id in ids[:MAX_KILLS]}
 
 
@@ -279,7 +283,7 @@ def _summarize_result(
         outcome=outcome,
         aim=assessed.aim,
         tested_kind=assessed.kind if assessed.outcome.is_conclusive else None,
-        dependency=assessed.subject,
+        dependency=assessed.dependency,
         failure=failure,
         may_end_sparing=failure is None and may_end_sparing(assessed),
         test_hash=_hash_test(assessed),

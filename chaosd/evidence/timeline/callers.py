@@ -17,7 +17,7 @@ from chaosd.text import as_sentence
 
 def caller_rows(context: TimelineContext, workload: str, record: RealCallers) -> Iterator[Row]:
     """Yield from when to when each caller had a request unread at ``workload``'s frozen pod."""
-    frozen_at = context.hit or 0.0
+    frozen_at = context.hit_at or 0.0
     thawed_at = context.kill.times.undone if context.kill.times else None
     for caller in record.seen:
         # A caller's times count from the freeze, and the timeline's from the start of the kill.

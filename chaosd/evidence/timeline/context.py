@@ -29,7 +29,7 @@ class TimelineContext(Struct, frozen=True):
     """The workloads whose witness (the owner's own test client) decides, and not chaosd's check."""
 
     @property
-    def hit(self) -> float | None:
+    def hit_at(self) -> float | None:
         """When the victim was hit, in seconds since the kill began; None if that is unknown."""
         sampled = self.kill.shown.moments.get(self.kill.workload, Moments()).hit
         if sampled is None and self.kill.times:

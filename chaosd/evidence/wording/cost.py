@@ -176,9 +176,9 @@ def _describe_recovery(kill: Kill, assessed: WorkloadAssessment) -> Iterator[str
     """Yield a clause on how long the recovery took, unless that would mislead."""
     wording = wording_of(assessed.checks.main)
     # A witness has timed the outage itself.
-    if assessed.seconds is None or not wording.tells_recovery or assessed.witnessed:
+    if assessed.recovery_seconds is None or not wording.tells_recovery or assessed.witnessed:
         return
-    seconds = whole_seconds(assessed.seconds)
+    seconds = whole_seconds(assessed.recovery_seconds)
     kind = WorkloadKey.parse(assessed.workload).kind
     if kind == NODE and kill.kind is FailureKind.TERMINATE:
         yield f"the node's pool had its full size again in {seconds}"

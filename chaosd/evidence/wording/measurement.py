@@ -47,7 +47,7 @@ def describe_failure(assessed: WorkloadAssessment, zone: str) -> str:
     worst is told: lost data, else a missed deadline, else the witness's outage, else the checks.
     """
     day = assessed.at.astimezone(ZoneInfo(zone))
-    noun = f"{assessed.nouns[0]}{from_dependency(assessed.subject)}"
+    noun = f"{assessed.nouns[0]}{from_dependency(assessed.dependency)}"
     kill = f"the {noun} on {day.day} {day:%B}"
     witnessed = assessed.witnessed
     if witnessed and assessed.has_lost_data:

@@ -33,18 +33,18 @@ class Identity(Struct, frozen=True):
 
 
 class Terms(Struct, frozen=True):
-    """Callers must let go within ``limit`` seconds. The ``ports`` are None if unknown."""
+    """Callers must let go within ``limit_seconds``. The ``ports`` are None if unknown."""
 
-    limit: float
+    limit_seconds: float
     ports: Ports | None = None
-    ended: float | None = None
+    ended_at: float | None = None
     """When the frozen container ended, if it did."""
     workload: str = ""
     """The frozen pod's workload."""
 
     @property
     def were_freed(self) -> bool:
-        return self.ended is not None and self.ended <= self.limit
+        return self.ended_at is not None and self.ended_at <= self.limit_seconds
 
 
 def is_inside(address: str, victim: Pod) -> bool:
@@ -72,8 +72,8 @@ def rank_addresses(summary: Summary, terms: Terms) -> dict[str, bool]:
     """Say of each address whether it may be stuck. Those that matter most come first."""
     callers = ((_judge_peer(peer, Identity(), summary, terms), peer) for peer in summary.peers)
     addresses: dict[str, bool] = {}
-    for caller, peer in sorted(callers, key=lambda pair: _rank(pair[0], terms.limit)):
-        addresses.setdefault(peer.address, caller.shows_harm(terms.limit))
+    for caller, peer in sorted(callers, key=lambda pair: _rank(pair[0], terms.limit_seconds)):
+        addresses.setdefault(peer.address, caller.shows_harm(terms.limit_seconds))
     return addresses
 
 
@@ -85,7 +85,7 @@ def judge_callers(
     serves_channels = any(protocol is not Protocol.HTTP for protocol in ports.judged.values())
     record = RealCallers(
         is_judged=None if terms.ports is None else serves_channels,
-        limit=terms.limit,
+        limit=terms.limit_seconds,
         were_freed=terms.were_freed,
         has_channels=ports.has_channels,
         is_behind_proxy=ports.is_behind_proxy,
@@ -96,8 +96,8 @@ def judge_callers(
     for peer in summary.peers:
         caller = _judge_peer(peer, identities.get(peer.address, Identity()), summary, terms)
         by_workload.setdefault(caller.workload, []).append(caller)
-    merged = (_merge(pods, terms.limit) for pods in by_workload.values())
-    callers = sorted(merged, key=partial(_rank, limit=terms.limit))
+    merged = (_merge(pods, terms.limit_seconds) for pods in by_workload.values())
+    callers = sorted(merged, key=partial(_rank, limit=terms.limit_seconds))
     return replace(
         record,
         seen=tuple(callers[:MAX_CALLERS]),
@@ -111,7 +111,7 @@ def _judge_peer(peer: Peer, identity: Identity, summary: Summary, terms: Terms) 
     could_stay = peer.is_multiplexed if protocol is Protocol.HTTP else protocol is not None
     is_sibling = identity.workload == terms.workload
     return Caller(
-        _conduct_of(peer, identity, summary, terms.limit),
+        _conduct_of(peer, identity, summary, terms.limit_seconds),
         identity.workload,
         identity.owner,
         identity.release,
@@ -179,12 +179,12 @@ def _why_incomplete(summary: Summary, terms: Terms) -> str | None:
         return "the connections of a pod on the host's network aren't read"
     if summary.problem:
         return "the helper could not read the pod's connections"
-    if not (_reaches(summary, terms.limit) or terms.were_freed):
+    if not (_reaches(summary, terms.limit_seconds) or terms.were_freed):
         read = f"the pod's connections were read for {in_seconds(summary.until)}"
-        return f"{read}, and callers have {terms.limit:g} s to let go"
+        return f"{read}, and callers have {terms.limit_seconds:g} s to let go"
     if summary.longest_gap > _MAX_GAP:
         return "the helper's reads of the pod's connections had gaps"
     closed = summary.left_out_closed
-    if summary.left_out and (closed is None or closed > terms.limit):
+    if summary.left_out and (closed is None or closed > terms.limit_seconds):
         return "the pod had too many waiting callers to report"
     return None

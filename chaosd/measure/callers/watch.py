@@ -100,7 +100,7 @@ class CallerWatch:
         )
         if (summary := parse_summary(report)) is None:
             return judge_callers(None, terms, {})
-        summary = without_insiders(summary, victim, terms.limit)
+        summary = without_insiders(summary, victim, terms.limit_seconds)
         configuration = scope.configuration
         addresses = rank_addresses(summary, terms)
         # Slow searches must leave time to name the pods that were found.

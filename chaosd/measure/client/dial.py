@@ -116,7 +116,7 @@ def judge_error(at: float, error: OSError, timeout: float) -> Sample | None:
     if error.errno in LOCAL_ERRNOS:
         return None
     refused = isinstance(error, ConnectionRefusedError)
-    return Sample(at, describe_os_error(error).lower(), refused=refused)
+    return Sample(at, describe_os_error(error).lower(), is_refused=refused)
 
 
 def judge_answer(at: float, status: int, head: bytes, body: bytes, request: Request) -> Sample:
@@ -264,7 +264,7 @@ class Dialer:
         route = self._route
 
         def send(request: Request) -> Sample | None:
-            if not (self.running and self._is_permitted()):
+            if not (self.is_running and self._is_permitted()):
                 return None
             self.trial = self._dial(self._clock.boot(), route.address, route.port, request)
             return self.trial
@@ -387,7 +387,7 @@ class Dialer:
                 self.first_failure = tried
 
     @property
-    def running(self) -> bool:
+    def is_running(self) -> bool:
         """Whether new tries still begin."""
         return not self._stopped.is_set()
 

@@ -39,8 +39,8 @@ def choose_request(path: str, pod: ServingPod, serving: Serving) -> Route:
     if not is_path(path):
         return Route.unused(blame_path("must be a short path in ASCII, such as /orders"))
     # The owner has named a Service or port that can't be used.
-    if serving.bad_choice:
-        return Route.unused(Why(serving.bad_choice, CheckCause.UNSUITABLE_SERVICE))
+    if serving.why_bad_choice:
+        return Route.unused(Why(serving.why_bad_choice, CheckCause.UNSUITABLE_SERVICE))
     ports = [(serving.port, serving.protocol)]
     if not serving.service:
         ports = [port for container in pod.own_containers for port in container.protocols().items()]

@@ -286,7 +286,7 @@ class CutSampler:
     def hit_services(self, intent: Intent) -> Iterator[HitService]:
         """Yield the Service whose real traffic shows something about this cut."""
         if self._service and self._span and intent.cut and intent.cut.packets:
-            yield replace(self._service, since=self._span.reserved)
+            yield replace(self._service, hit_at=self._span.reserved)
 
 
 def _unwatched(text: str) -> Why:

@@ -101,7 +101,7 @@ class DeadNodeSamples(ServiceSamples):
         self._note_notice(snapshot.at)
         # A Service with publishNotReadyAddresses still sends requests to pods that don't serve.
         has_dead_ends = any(each.gets_requests and not each.serves for each in self.endpoints)
-        is_serving = snapshot.serving and not (self._unnoticed_pods or has_dead_ends)
+        is_serving = snapshot.serving_pods and not (self._unnoticed_pods or has_dead_ends)
         self.serves_since = (self.serves_since or snapshot.at) if is_serving else None
         return snapshot
 
@@ -227,7 +227,7 @@ class DeadNodeSamples(ServiceSamples):
         if self._has_lost_all_pods:
             # A Service that selects one pod by its role may be empty during a failover.
             has_stand_in = self.serving.by_role or any(read.serves for read in reads)
-            is_certain = not (has_stand_in or self._diverted or self.destination.unread)
+            is_certain = not (has_stand_in or self._diverted or self.destination.why_unread)
             check = rules.withhold_if_reads_had_gap(check, reads, sent)
             check = rules.count_hidden_outage(check, self.route, is_certain=is_certain)
         elif self.dead.others and (noticed := self._noticed_at) is not None:

@@ -67,11 +67,11 @@ _REQUESTS_PER_POD = 7
 class Hold(Struct, frozen=True):
     """The time for which a container was frozen, on the clock of the samples."""
 
-    began: float
-    thawed: float
+    began_at: float
+    thawed_at: float
     """When the container ran again, or ended."""
-    ended: float
-    """The end of the time that is judged. It is later than ``thawed`` only after a restart."""
+    judged_until: float
+    """The end of the time that is judged. It is later than ``thawed_at`` only after a restart."""
     tolerance: float
     """For how many seconds the policy lets requests fail."""
     restarted: bool = False
@@ -81,12 +81,12 @@ class Hold(Struct, frozen=True):
     @property
     def limit(self) -> float:
         """The time from which callers must no longer fail."""
-        return self.began + self.tolerance + SLACK_SECONDS
+        return self.began_at + self.tolerance + SLACK_SECONDS
 
     @property
     def is_too_short(self) -> bool:
         """Whether the freeze ended before the tolerance was used up, so that it couldn't fail."""
-        return self.ended - self.began < self.tolerance - FREEZE_ROUNDING
+        return self.judged_until - self.began_at < self.tolerance - FREEZE_ROUNDING
 
 
 class FrozenContainer(Struct, frozen=True):
@@ -128,8 +128,10 @@ def evaluate_freeze(
             return check, shown
     # The pod has no Service, or is a worker that gets no test requests. No request and no readiness
     # probe would show more of a worker, so it only matters that the freeze was long enough.
-    pod = FrozenPod(round(hold.thawed - hold.began, 1), hold.tolerance, restarted=hold.restarted)
-    if why := _why_unproven(hold, hold.began, has_spared_callers=True):
+    pod = FrozenPod(
+        round(hold.thawed_at - hold.began_at, 1), hold.tolerance, restarted=hold.restarted
+    )
+    if why := _why_unproven(hold, hold.began_at, has_spared_callers=True):
         return ServiceCheck(why=why), Shown(worker_freeze=pod)
     return ServiceCheck(Served.NO_SERVICE, serving.service), Shown(worker_freeze=pod)
 
@@ -151,14 +153,14 @@ def _evaluate_service(
     shape = frozen.serving.shape
     # If the pod answered while its application was frozen, a proxy in front of it gave the answers.
     if frozen.container.name == shape.application:
-        check = with_reach_in_freeze(check, observed, hold.thawed - _MAX_START_LAG)
+        check = with_reach_in_freeze(check, observed, hold.thawed_at - _MAX_START_LAG)
     if check.stops_at_proxy and not check.failed:
         last_failure = None  # callers may well have failed
     pod = FrozenPod(
-        held=round(hold.thawed - hold.began, 1),
+        held=round(hold.thawed_at - hold.began_at, 1),
         tolerance=hold.tolerance,
-        callers_failed=None if last_failure is None else round(last_failure - hold.began, 1),
-        left_service=None if listing.left_at is None else round(listing.left_at - hold.began, 1),
+        callers_failed=None if last_failure is None else round(last_failure - hold.began_at, 1),
+        left_service=None if listing.left_at is None else round(listing.left_at - hold.began_at, 1),
         stayed=listing.left_at is None and listing.is_unbroken,
         promised=promised_seconds(frozen.container.readiness_probe),
         restarted=hold.restarted,
@@ -180,7 +182,7 @@ def _evaluate_service(
         request = None if check.stops_at_proxy else _proven_request(frozen.route, observed)
         return check, Shown((_stays_in_service(frozen, pod, request),), freeze=pod)
     if listing.left_at is not None and listing.left_at <= hold.limit:
-        seen = f"a frozen pod left its Service after {in_seconds(listing.left_at - hold.began)}"
+        seen = f"a frozen pod left its Service after {in_seconds(listing.left_at - hold.began_at)}"
         return check, Shown(passed={STAYS_IN_SERVICE: seen}, freeze=pod)
     return check, Shown(freeze=pod)
 
@@ -190,31 +192,33 @@ def start_at_first_failure(hold: Hold, observed: Observed) -> Hold:
 
     Such a request shows that the container was frozen already.
     """
-    earliest = hold.began - _MAX_START_LAG
+    earliest = hold.began_at - _MAX_START_LAG
     failures = [tried.at for tried in observed.during if tried.error and tried.at >= earliest]
-    return replace(hold, began=min([hold.began, *failures]))
+    return replace(hold, began_at=min([hold.began_at, *failures]))
 
 
 def _find_listing(hold: Hold, observed: Observed) -> _Listing:
     """Find out from the snapshots when the frozen pod left its Service."""
-    listed_times = [hold.began]
+    listed_times = [hold.began_at]
     left_at = None
     for snapshot in observed.snapshots:
-        if not hold.began <= snapshot.at < hold.ended:
+        if not hold.began_at <= snapshot.at < hold.judged_until:
             continue
         if not snapshot.is_victim_listed:
             left_at = snapshot.at
             break
-        if snapshot.at <= hold.thawed:
-            listed_times.append(snapshot.at - snapshot.took)  # the answer may be as old as the read
-    end = hold.thawed if left_at is None else min(left_at, hold.thawed)
+        if snapshot.at <= hold.thawed_at:
+            listed_times.append(
+                snapshot.at - snapshot.read_seconds
+            )  # the answer may be as old as the read
+    end = hold.thawed_at if left_at is None else min(left_at, hold.thawed_at)
     is_unbroken = _has_no_gap([*listed_times, end], MAX_SNAPSHOT_GAP_SECONDS)
     return _Listing(listed_times[-1], left_at, is_unbroken)
 
 
 def _is_published_unready(hold: Hold, observed: Observed) -> bool:
     """Whether the pod lost its readiness in time, and its Service still listed it."""
-    in_time = [each for each in observed.snapshots if hold.began <= each.at <= hold.limit]
+    in_time = [each for each in observed.snapshots if hold.began_at <= each.at <= hold.limit]
     return any(snapshot.is_victim_listed and not snapshot.is_victim_ready for snapshot in in_time)
 
 
@@ -241,17 +245,19 @@ def _check_callers(
         check = replace(check.with_why(*why), was_slow=is_too_short(observed.baseline))
         return _check_by_endpoints(check, hold, observed), None
 
-    tries = [tried for tried in observed.tries if hold.began <= tried.at <= hold.ended]
+    tries = [tried for tried in observed.tries if hold.began_at <= tried.at <= hold.judged_until]
     failures = [tried.at for tried in tries if tried.error]
     late_failures = [at for at in failures if at > hold.limit]
     # A failure counts only if chaosd could reach the API server and the other pods at that time.
-    counted = [at for at in list_controlled_failures(observed) if hold.began <= at <= hold.ended]
+    counted = [
+        at for at in list_controlled_failures(observed) if hold.began_at <= at <= hold.judged_until
+    ]
     # Once the pod is out of its Service, single lost requests are not the freeze's.
     has_left_in_time = listing.left_at is not None and listing.left_at <= hold.limit
     has_only_strays = has_left_in_time and len(late_failures) < MIN_FAILURES
     of_freeze = failures[: len(failures) - len(late_failures)] if has_only_strays else failures
-    last_failure = max(of_freeze, default=hold.began)
-    seconds = round(last_failure - hold.began, 1)
+    last_failure = max(of_freeze, default=hold.began_at)
+    seconds = round(last_failure - hold.began_at, 1)
     check = replace(check, tries=len(tries), failed=len(failures))
     if sum(at > hold.limit for at in counted) >= MIN_FAILURES:
         check = with_overload(check, observed)
@@ -260,7 +266,7 @@ def _check_callers(
     if late_failures and not has_only_strays and counted[-len(late_failures) :] != late_failures:
         return check.with_why(*explain_failed_controls(observed)), None
     if not _has_no_gap(
-        [hold.began, *(tried.at for tried in tries), hold.ended], MAX_TRY_GAP_SECONDS
+        [hold.began_at, *(tried.at for tried in tries), hold.judged_until], MAX_TRY_GAP_SECONDS
     ):
         return replace(check, why="chaosd's checks of it had gaps", was_slow=True), None
 
@@ -269,7 +275,7 @@ def _check_callers(
         return check.with_why(*why), last_failure
     # If the pod didn't leave, enough successes must show that requests no longer reached it. Those
     # of the last seconds don't count: the frozen pod answers them after the thaw.
-    successes = sum(last_failure < tried.at < hold.ended - SLACK_SECONDS for tried in tries)
+    successes = sum(last_failure < tried.at < hold.judged_until - SLACK_SECONDS for tried in tries)
     has_clean_end = not late_failures and successes >= _REQUESTS_PER_POD * frozen.replicas
     has_spared_callers = has_only_strays or has_clean_end
     if unproven := _why_unproven(hold, last_failure, has_spared_callers=has_spared_callers):
@@ -293,13 +299,16 @@ def _why_unproven(hold: Hold, last_failure: float, *, has_spared_callers: bool) 
 
     ``has_spared_callers``: it was shown that requests no longer went to the frozen pod.
     """
-    lasted = f"the freeze lasted {in_seconds(hold.ended - hold.began)}"
+    lasted = f"the freeze lasted {in_seconds(hold.judged_until - hold.began_at)}"
     if hold.is_too_short:
         return f"{lasted}, less than the tolerance of {hold.tolerance:g} s"
     if has_spared_callers:
         return None
     # Requests failed until the end, so they might have gone on failing beyond the limit.
-    if hold.ended - last_failure < SLACK_SECONDS and hold.ended < hold.limit + SLACK_SECONDS:
+    if (
+        hold.judged_until - last_failure < SLACK_SECONDS
+        and hold.judged_until < hold.limit + SLACK_SECONDS
+    ):
         return f"{lasted}, too little beyond the tolerance of {hold.tolerance:g} s to tell"
     return "too few requests reached the frozen pod to tell"
 
@@ -310,9 +319,9 @@ def _check_by_endpoints(check: ServiceCheck, hold: Hold, observed: Observed) -> 
     Without test requests, that is all that can be seen. The endpoints never show a pass.
     """
     before = [snapshot for snapshot in observed.snapshots if snapshot.at < observed.sent]
-    during = [each for each in observed.snapshots if hold.began <= each.at <= hold.ended]
-    empty_times = [snapshot.at for snapshot in during if not snapshot.serving]
-    had_pods = all(snapshot.serving for snapshot in before)
+    during = [each for each in observed.snapshots if hold.began_at <= each.at <= hold.judged_until]
+    empty_times = [snapshot.at for snapshot in during if not snapshot.serving_pods]
+    had_pods = all(snapshot.serving_pods for snapshot in before)
     if not had_pods or sum(at > hold.limit for at in empty_times) < MIN_FAILURES:
         return check
     seconds = round(empty_times[-1] - empty_times[0], 1)
@@ -327,11 +336,11 @@ def _check_on_node(check: ServiceCheck, hold: Hold, observed: Observed) -> Servi
     by_endpoints = _check_by_endpoints(check, hold, observed)
     if by_endpoints.served is Served.NO:
         return by_endpoints
-    during = [each for each in observed.snapshots if hold.began <= each.at <= hold.ended]
-    if not during or during[-1].serving:
+    during = [each for each in observed.snapshots if hold.began_at <= each.at <= hold.judged_until]
+    if not during or during[-1].serving_pods:
         return None
     # The node still had no pod when the freeze ended, but not for long enough to fail.
-    why = _why_unproven(hold, hold.ended, has_spared_callers=False)
+    why = _why_unproven(hold, hold.judged_until, has_spared_callers=False)
     return check.with_why(why or "")
 
 

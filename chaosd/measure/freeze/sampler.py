@@ -106,7 +106,7 @@ class FreezeSamples(ServiceSamples):
         (kill,) = self._kills.values()
         # A helper pod does the freezing, and its node's clock may be wrong. The freeze began
         # between the time when chaosd sent the kill, and the time when it knew that it had worked.
-        began = min(max(kill.sent, to_boot(self._clock, freeze.frozen_at)), kill.known)
+        began = min(max(kill.sent_at, to_boot(self._clock, freeze.frozen_at)), kill.confirmed_at)
         # A freeze shows nothing once chaosd has begun to end it, or somebody deletes the pod.
         due = min(began + intent.hold, to_boot(self._clock, freeze.until), self._deleted_at)
         due = max(began, due)
@@ -130,7 +130,7 @@ class FreezeSamples(ServiceSamples):
             return ServiceCheck(why="it is not known when the freeze began and ended"), Shown()
         # The owner chose a Service that can't be used, or the pod was in none and wasn't Ready. The
         # check of any other kill has the reason for that.
-        if self.serving.bad_choice or not (self.serving.service or self.pod.ready):
+        if self.serving.why_bad_choice or not (self.serving.service or self.pod.ready):
             return self.check(observed), Shown()
         containers = self.pod.spec.containers or ()
         container = next((other for other in containers if other.name == name), Container(name))

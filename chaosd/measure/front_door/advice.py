@@ -54,7 +54,9 @@ class Evicted(Struct, frozen=True):
         """For how long the server's preStop hook should delay its stop; 0 if that is unknown."""
         hook = self.server.pre_stop
         seconds = sleep_seconds(hook) if hook else None
-        return min(seconds or 0, self.serving.grace)  # the grace period cuts a longer sleep short
+        return min(
+            seconds or 0, self.serving.grace_seconds
+        )  # the grace period cuts a longer sleep short
 
 
 def with_front_door(
@@ -82,7 +84,7 @@ def with_front_door(
     # The daemon calls the old and the new pod itself, and finds their weaknesses that way. With a
     # URL, only the times of the failures point at one of them.
     suspected = []
-    server, unprobed = evicted.server, evicted.serving.unprobed
+    server, unprobed = evicted.server, evicted.serving.why_unprobed
     # A probe that connects rules out a closed port, so the stop is then the likelier cause.
     is_stop_likelier = server.gates and clues.failures_at_stop
     if result.is_url and unprobed and clues.has_failed_with_successor and not is_stop_likelier:

@@ -92,8 +92,8 @@ class ListedRoute:
             destination.recheck()
         destination.read_endpoints(REFRESH_SECONDS)
         # The Service or the consent has changed, so requests may reach pods that haven't agreed.
-        if destination.diverted:
-            raise NotChecked(destination.diverted.text, DoorCause.INCONCLUSIVE)
+        if destination.why_diverted:
+            raise NotChecked(destination.why_diverted.text, DoorCause.INCONCLUSIVE)
         return destination.pods
 
     def _reread_route(self) -> None:

@@ -33,7 +33,7 @@ class ApplicationPort:
         self._sockets = sockets
         self._address = pod.status.pod_ip
         self._is_permitted = is_permitted
-        is_behind_front = serving.shape.front and not serving.blind
+        is_behind_front = serving.shape.front and not serving.why_blind
         self._probes = {
             probe.bare_path: (port, probe.scheme.lower() in TLS)
             for container in pod.own_containers

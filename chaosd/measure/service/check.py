@@ -70,10 +70,10 @@ _CRASH = Limit(CRASH_LIMIT_SECONDS, 2.3)
 
 
 class KillTimes(Struct, frozen=True):
-    """When the request to kill a pod was ``sent``, and when it was ``known`` to have worked."""
+    """When the request to kill a pod was sent, and when it was confirmed to have worked."""
 
-    sent: float
-    known: float
+    sent_at: float
+    confirmed_at: float
 
 
 class Observed(Struct, frozen=True):
@@ -88,8 +88,8 @@ class Observed(Struct, frozen=True):
     controls: Sequence[Sample] = ()
     snapshots: Sequence[EndpointSnapshot] = ()
     recovered_at: float | None = None
-    crash: bool = False
-    of_victim: Sequence[Sample] = ()
+    is_crash: bool = False
+    victim_tries: Sequence[Sample] = ()
     """Requests to the victim's proxy, if its application was hit. Each has the time of its end."""
     has_given_up: bool = False
     """Whether the tries ended before the kill, because one failed. The kill may follow at once."""
@@ -102,11 +102,11 @@ class Observed(Struct, frozen=True):
     @property
     def sent(self) -> float:
         """When the first kill was sent."""
-        return self.kills[0].sent
+        return self.kills[0].sent_at
 
     @property
     def limit(self) -> Limit:
-        return _CRASH if self.crash else _EVICTION
+        return _CRASH if self.is_crash else _EVICTION
 
     @property
     def baseline(self) -> list[Sample]:
@@ -137,7 +137,7 @@ class Observed(Struct, frozen=True):
         """Whether chaosd read from the API server without delay, shortly before and after."""
         near = [each for each in self.snapshots if abs(each.at - at) <= _CONTROL_WINDOW / 2]
         is_between = any(each.at < at for each in near) and any(each.at >= at for each in near)
-        return is_between and all(each.took <= _MAX_CONTROL_READ for each in near)
+        return is_between and all(each.read_seconds <= _MAX_CONTROL_READ for each in near)
 
     def with_senders(self, senders: Senders, ends: Iterable[tuple[KillTimes, float]]) -> Observed:
         """Tell a stopping application's 503s from all others.
@@ -145,7 +145,7 @@ class Observed(Struct, frozen=True):
         ``ends`` has each eviction, and when its pod had ended. It is empty unless the tries were of
         a readiness path.
         """
-        stops = [(kill.sent - IN_FLIGHT_SECONDS, ended) for kill, ended in ends]
+        stops = [(kill.sent_at - IN_FLIGHT_SECONDS, ended) for kill, ended in ends]
         tries = senders.attribute(self.tries, stops)
         excused = [tried.at for tried in tries if tried.is_excused]
         if excused and any(
@@ -161,8 +161,8 @@ def check_service(
     serving: Serving, route: Route, observed: Observed, replicas: int
 ) -> ServiceCheck:
     """Decide whether the callers of a workload were served during a kill."""
-    if serving.bad_choice:
-        return ServiceCheck(why=serving.bad_choice)
+    if serving.why_bad_choice:
+        return ServiceCheck(why=serving.why_bad_choice)
     if not serving.service:
         return ServiceCheck(Served.NO_SERVICE)
     check = ServiceCheck(
@@ -174,7 +174,7 @@ def check_service(
     )
     if serving.shape.front and route.proxied:  # a check of the proxy alone has no pass to withhold
         unprobed = serving.unprobed_application if route.reaches_application else None
-        serving = replace(serving, unprobed=unprobed)
+        serving = replace(serving, why_unprobed=unprobed)
     if serving.is_dedicated(replicas):
         return check.with_why(*blame_service(serving.service, "is for this pod alone"))
     if route.method is Method.ENDPOINTS:
@@ -297,8 +297,10 @@ def with_node_local_cause(
 ) -> ServiceCheck:
     """Name the node-local Service, if only the victim's node was left without a serving pod."""
     has_outage = check.served is Served.NO and check.method is Method.ENDPOINTS
-    empty = [snapshot for snapshot in observed.snapshots if not snapshot.serving]
-    if not (serving.local_service and has_outage and any(snapshot.ready for snapshot in empty)):
+    empty = [snapshot for snapshot in observed.snapshots if not snapshot.serving_pods]
+    if not (
+        serving.local_service and has_outage and any(snapshot.ready_pods for snapshot in empty)
+    ):
         return check
     why = f"Service {serving.local_service} has internalTrafficPolicy: Local"
     return replace(check.with_why(why, CheckCause.NODE_LOCAL), service=serving.local_service)
@@ -352,14 +354,16 @@ def count_other_answers(check: ServiceCheck, observed: Observed) -> ServiceCheck
 
 def _is_while_leaving(at: float, observed: Observed) -> bool:
     return any(
-        kill.sent - IN_FLIGHT_SECONDS <= at <= kill.known + ENDPOINT_SPREAD_SECONDS
+        kill.sent_at - IN_FLIGHT_SECONDS <= at <= kill.confirmed_at + ENDPOINT_SPREAD_SECONDS
         for kill in observed.kills
     )
 
 
 def without_redirects(tries: Sequence[Sample], serving: Serving) -> list[Sample]:
     """Drop the redirects that came from the pod's own server, and so can't be a proxy's."""
-    has_proxy = serving.shape.front or serving.proxy or serving.blind  # the pod's, or chaosd's
+    has_proxy = (
+        serving.shape.front or serving.mesh_proxy or serving.why_blind
+    )  # the pod's, or chaosd's
     return [tried for tried in tries if has_proxy or tried.status not in _REDIRECTS]
 
 
@@ -429,7 +433,7 @@ def with_ports(check: ServiceCheck, serving: Serving) -> ServiceCheck:
     if check.method in (None, Method.ENDPOINTS):
         return check
     grpc = serving.protocol in HTTP2_ONLY
-    check = replace(check, in_mesh=bool(serving.blind))  # for other reasons, nothing is sent
+    check = replace(check, in_mesh=bool(serving.why_blind))  # for other reasons, nothing is sent
     check = replace(check, is_port_chosen=serving.is_port_chosen)
     check = replace(check, is_unproxied=serving.has_sidecars and check.proxied is None)
     return replace(check, port=serving.shown_port, unchecked=serving.other_ports, grpc=grpc)
@@ -437,8 +441,8 @@ def with_ports(check: ServiceCheck, serving: Serving) -> ServiceCheck:
 
 def allow_for_failover(check: ServiceCheck, serving: Serving, observed: Observed) -> ServiceCheck:
     """Don't hold a failover to the limit of an eviction, if the policy hit a primary by chance."""
-    is_over = bool(observed.snapshots and observed.snapshots[-1].serving)
-    gap = [snapshot.at for snapshot in observed.snapshots if not snapshot.serving]
+    is_over = bool(observed.snapshots and observed.snapshots[-1].serving_pods)
+    gap = [snapshot.at for snapshot in observed.snapshots if not snapshot.serving_pods]
     # A short gap is too close to the limit of an eviction to tell, or only tries have seen it.
     has_failed_over = bool(check.failed or (gap and gap[0] >= observed.sent))
     if check.was_slow or not (serving.by_role and is_over and has_failed_over):
@@ -452,7 +456,9 @@ def allow_for_failover(check: ServiceCheck, serving: Serving, observed: Observed
 
 def list_controlled_failures(observed: Observed) -> list[float]:
     """List the times of failures during which the API server and untouched pods were reachable."""
-    quick = [snapshot.at for snapshot in observed.snapshots if snapshot.took <= _MAX_CONTROL_READ]
+    quick = [
+        snapshot.at for snapshot in observed.snapshots if snapshot.read_seconds <= _MAX_CONTROL_READ
+    ]
     control_failures = _unanswered_controls(observed)
 
     def is_controlled(at: float) -> bool:
@@ -475,7 +481,9 @@ def _unanswered_controls(observed: Observed) -> list[float]:
     before = [tried for tried in observed.controls if tried.at < observed.sent - IN_FLIGHT_SECONDS]
     if len(before) >= _MIN_BASELINE_TRIES and all(tried.error for tried in before):
         return []
-    return sorted(tried.at for tried in observed.controls if tried.error and not tried.turned_away)
+    return sorted(
+        tried.at for tried in observed.controls if tried.error and not tried.is_turned_away
+    )
 
 
 def split_into_runs(failures: Sequence[float]) -> list[list[float]]:
@@ -493,12 +501,12 @@ def _measure_failures(failures: Sequence[float], observed: Observed) -> tuple[fl
     if not failures:
         return 0.0, False
     runs = split_into_runs(failures)
-    if not observed.crash:
+    if not observed.is_crash:
         long = [run for run in runs if run[-1] - run[0] >= observed.limit.seconds]
         certain = any(len(run) >= MIN_FAILURES for run in long)
         return max(run[-1] - run[0] for run in runs), certain
     # A helper pod takes its time, so the first failure may tell best when the crash came.
-    crashed = min(failures[0], observed.kills[0].known)
+    crashed = min(failures[0], observed.kills[0].confirmed_at)
     late = [at for at in failures if at - crashed >= observed.limit.seconds]
     return failures[-1] - crashed, len(late) >= MIN_FAILURES
 
@@ -521,7 +529,7 @@ def find_over_limit(observed: Observed) -> float | None:
 
 def _is_covered(observed: Observed) -> bool:
     """Whether tries went on without a gap until the workload recovered, or for a minute."""
-    last = observed.kills[-1].known + MAX_CHECK_SECONDS
+    last = observed.kills[-1].confirmed_at + MAX_CHECK_SECONDS
     end = last if observed.recovered_at is None else min(observed.recovered_at, last)
     times = [observed.sent, *(tried.at for tried in observed.during if tried.at < end), end]
     return all(later - earlier <= MAX_TRY_GAP_SECONDS for earlier, later in pairwise(times))
@@ -544,7 +552,7 @@ def _check_by_endpoints(check: ServiceCheck, serving: Serving, observed: Observe
 
 def was_ever_empty(observed: Observed) -> bool:
     """Whether any read since the kill showed no serving endpoint."""
-    return any(not each.serving for each in observed.snapshots if each.at >= observed.sent)
+    return any(not each.serving_pods for each in observed.snapshots if each.at >= observed.sent)
 
 
 def find_longest_outage(observed: Observed) -> tuple[float, float] | None:
@@ -552,18 +560,20 @@ def find_longest_outage(observed: Observed) -> tuple[float, float] | None:
 
     Returns None if it is under the limit, or if there was an outage before the kill.
     """
-    if not all(snapshot.serving for snapshot in observed.snapshots if snapshot.at < observed.sent):
+    if not all(
+        snapshot.serving_pods for snapshot in observed.snapshots if snapshot.at < observed.sent
+    ):
         return None
     longest_start = 0.0
     longest = 0.0
     outage_start = None
     for snapshot in observed.snapshots:
-        if snapshot.serving:
+        if snapshot.serving_pods:
             outage_start = None
             continue
         if outage_start is None:
             outage_start = snapshot.at
-        seconds = snapshot.at - snapshot.took - outage_start
+        seconds = snapshot.at - snapshot.read_seconds - outage_start
         if seconds > longest:
             longest_start = outage_start
             longest = seconds
@@ -588,18 +598,18 @@ def _pass_if_observed(check: ServiceCheck, serving: Serving, observed: Observed)
         *(snapshot.at for snapshot in observed.snapshots if snapshot.at > tried_until),
         observed.recovered_at,
     ]
-    if has_gap_in_reads(times, observed.kills[0].known):
+    if has_gap_in_reads(times, observed.kills[0].confirmed_at):
         return _too_slow(check, ENDPOINTS_UNREAD)
     # Behind a proxy every try is a request, and a new pod that isn't up yet fails it.
     is_gated = serving.has_http_readiness and check.proxied is not None and check.proxied.is_proof
     answers_seen = (
         check.method is Method.PATH or is_gated
     ) and observed.recovered_at <= tried_until
-    if serving.unprobed and not answers_seen:
+    if serving.why_unprobed and not answers_seen:
         # A working path can make up for the probe, and so can a request that passes the proxy.
         may_pass_proxy = check.proxied and check.cause is CheckCause.TEMPORARY_ERROR
         if check.cause is CheckCause.OWNERS_PATH or may_pass_proxy:
-            return _not_measured(check, f"{check.why}, and {serving.unprobed}", check.cause)
-        why = f"a new pod may answer with errors, because {serving.unprobed}"
+            return _not_measured(check, f"{check.why}, and {serving.why_unprobed}", check.cause)
+        why = f"a new pod may answer with errors, because {serving.why_unprobed}"
         return _not_measured(check, why, CheckCause.UNPROBED)
     return replace(check, served=Served.YES)

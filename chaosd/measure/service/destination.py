@@ -63,18 +63,18 @@ class Destination:
             pod, self._list_slices(""), self._list_services(), subject, read_routes
         )
         if subject.is_remote:
-            self.serving = replace(self.serving, blind=REMOTE.text)
-        elif subject.why_blind and not self.serving.blind:
-            self.serving = replace(self.serving, blind=subject.why_blind)
+            self.serving = replace(self.serving, why_blind=REMOTE.text)
+        elif subject.why_blind and not self.serving.why_blind:
+            self.serving = replace(self.serving, why_blind=subject.why_blind)
         self.endpoints: list[Endpoint] = []
         """All endpoints of the Service, also those that are not pods."""
         self.ports: set[tuple[str, int | None]] = set()
         """The names and numbers of the endpoints' ports."""
         self.pods: dict[str, Pod] = {}
         """The workload's pods that had not ended at the last recheck, by UID."""
-        self.diverted: Why | None = None
+        self.why_diverted: Why | None = None
         """Why the measurement is over for good: what was true at its start no longer is."""
-        self.unread: str | None = None
+        self.why_unread: str | None = None
         """The last read that failed. Nothing is sent until all is read again."""
         self.checked_at = self._clock.boot()
         """Until when all was known to be as at the start."""
@@ -91,7 +91,7 @@ class Destination:
         self.route = Route()
         if self.serving.service:
             self._read_slices()
-        self._needs_consent = connects and not self.serving.blind
+        self._needs_consent = connects and not self.serving.why_blind
         self.route = self._choose_route()
         self._permitted_until = self._clock.boot() + _PERMIT_SECONDS
 
@@ -117,7 +117,7 @@ class Destination:
         for part in self._list_slices(name):
             entries += 1 + len(part.endpoints or ()) + len(part.ports or ())
             if entries > _MAX_ENTRIES:
-                self.diverted = blame_service(name, "has too many endpoints or ports to follow")
+                self.why_diverted = blame_service(name, "has too many endpoints or ports to follow")
                 return
             endpoints += part.endpoints or ()
             ports |= {(port.name or "", port.port) for port in part.ports or ()}
@@ -135,8 +135,8 @@ class Destination:
             why = REMOTE
         elif self._subject.silent:
             why = NOT_OPTED_IN
-        elif served.blind and not served.port:
-            why = Why(served.blind, CheckCause.NO_PORT if served.service else None)
+        elif served.why_blind and not served.port:
+            why = Why(served.why_blind, CheckCause.NO_PORT if served.service else None)
         else:
             try:
                 self._service = self._read_service()
@@ -145,7 +145,7 @@ class Destination:
                 cause = CheckCause.SERVICE_FORBIDDEN if is_denied else CheckCause.SERVICE_UNREAD
                 why = Why(describe_read_failure(f"read Service {served.service}", error), cause)
         if self._service or self._needs_consent:
-            self.diverted = self._read_consent() or self.diverted
+            self.why_diverted = self._read_consent() or self.why_diverted
         if self._service is None:
             return Route.unused(
                 why or Why(f"there is no Service {served.service}", CheckCause.UNSUITABLE_SERVICE)
@@ -235,7 +235,7 @@ class Destination:
         """Whether traffic may be sent now. Any thread may ask."""
         if self._subject.is_remote:
             return False
-        return self.diverted is None and self._clock.boot() < self._permitted_until
+        return self.why_diverted is None and self._clock.boot() < self._permitted_until
 
     def may_connect(self, uid: str) -> bool:
         """Whether this pod of the workload may be connected to now."""
@@ -252,7 +252,7 @@ class Destination:
 
         The next read is due in ``interval`` seconds.
         """
-        if self.diverted:
+        if self.why_diverted:
             return False
         started = self._clock.boot()
         before = self._targets()
@@ -272,7 +272,7 @@ class Destination:
 
     @property
     def _is_as_at_start(self) -> bool:
-        return not (self.diverted or self._is_in_doubt)
+        return not (self.why_diverted or self._is_in_doubt)
 
     def _targets(self) -> set[tuple[str, tuple[str, ...] | None]]:
         return {(endpoint.uid, endpoint.addresses) for endpoint in self.endpoints}
@@ -285,35 +285,39 @@ class Destination:
 
     def recheck(self) -> None:
         """Read the Service and the workload again, and compare them with those at the start."""
-        if self.diverted:
+        if self.why_diverted:
             return
         started = self._clock.boot()
         refusing = self._refusing
         what = f"read Service {self.serving.service}"
         try:
             if self._service:
-                self.diverted = describe_change(self._service, self._read_service(), self.serving)
+                self.why_diverted = describe_change(
+                    self._service, self._read_service(), self.serving
+                )
             what = "read its pods"
-            if self._needs_consent and not self.diverted:
-                self.diverted = self._read_consent()
+            if self._needs_consent and not self.why_diverted:
+                self.why_diverted = self._read_consent()
         except CallFailed as error:
             self._doubt(what, error)
             return
-        if not self.diverted and not self._refusing <= refusing:
-            self.diverted = Why("one of its pods was vetoed or lost its opt-in during the check")
+        if not self.why_diverted and not self._refusing <= refusing:
+            self.why_diverted = Why(
+                "one of its pods was vetoed or lost its opt-in during the check"
+            )
         self._divert_if_misrouted()
-        if not self.diverted:
+        if not self.why_diverted:
             self._is_in_doubt = False
             self.checked_at = started
             self._recheck_took = self._clock.boot() - started
 
     def _divert_if_misrouted(self) -> None:
-        if self.diverted or self._service is None or self.route.method is Method.ENDPOINTS:
+        if self.why_diverted or self._service is None or self.route.method is Method.ENDPOINTS:
             return
         if why := self._why_not_dialed(self._service):
-            self.diverted = Why(f"since the check began, {why}")
+            self.why_diverted = Why(f"since the check began, {why}")
 
     def _doubt(self, what: str, error: CallFailed) -> None:
         self._permitted_until = -math.inf
         self._is_in_doubt = True
-        self.unread = describe_read_failure(what, error)
+        self.why_unread = describe_read_failure(what, error)

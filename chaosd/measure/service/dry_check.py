@@ -78,8 +78,8 @@ def _describe(tried: Sample) -> str:
 
 def _find_problem(samples: ServiceSamples, tries: list[Sample]) -> str | None:
     route, destination = samples.route, samples.destination
-    if destination.diverted:
-        return destination.diverted.text
+    if destination.why_diverted:
+        return destination.why_diverted.text
     if route.method is Method.ENDPOINTS:
         return route.why
     if samples.subject.path is not None and route.method is not Method.PATH:
@@ -92,7 +92,7 @@ def _find_problem(samples: ServiceSamples, tries: list[Sample]) -> str | None:
     if why := why_odd_baseline([tried for tried in tries if not tried.error], route.method):
         return why.text
     if why := baseline_problem(tries, route.method):
-        return why.text if why.cause else destination.unread or _name_failure(samples, tries)
+        return why.text if why.cause else destination.why_unread or _name_failure(samples, tries)
     return None
 
 

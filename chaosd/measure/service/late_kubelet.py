@@ -46,7 +46,7 @@ class ExitReport:
                 break
             if not snapshot.is_victim_ready:
                 return listed_at
-            listed_at = snapshot.at - snapshot.took
+            listed_at = snapshot.at - snapshot.read_seconds
         return self._unreported_at
 
 
@@ -55,9 +55,9 @@ def allow_for_late_kubelet(
 ) -> ServiceCheck:
     """Withdraw the failure of a crash that would have been within its limit on a prompt node."""
     failures = [tried.at for tried in observed.during if tried.error]
-    if check.served is not Served.NO or not (observed.crash and failures):
+    if check.served is not Served.NO or not (observed.is_crash and failures):
         return check
-    delay = unreported_until - min(failures[0], observed.kills[0].known)
+    delay = unreported_until - min(failures[0], observed.kills[0].confirmed_at)
     due = unreported_until - _USUAL_DELAY + observed.limit.seconds
     fails_anyway = sum(at >= due for at in failures) >= MIN_FAILURES or find_longest_outage(
         observed

@@ -26,17 +26,19 @@ _SHORTEST_RESTART = 0.5  # seconds: no kubelet restarts a container between two 
 
 def with_reach_in_crash(check: ServiceCheck, observed: Observed) -> ServiceCheck:
     """The application died at some time before its crash was known, and may be back by then."""
-    end = observed.kills[0].known + 2 * _SHORTEST_RESTART
+    end = observed.kills[0].confirmed_at + 2 * _SHORTEST_RESTART
     answers = _answers_until_failure(observed)
     times = [observed.sent, *(at for at in answers if observed.sent < at < end), end]
     has_no_gap = all(later - earlier <= _SHORTEST_RESTART for earlier, later in pairwise(times))
-    has_answered = has_no_gap and len(answers) == len(observed.of_victim)
+    has_answered = has_no_gap and len(answers) == len(observed.victim_tries)
     return _with_reach(check, observed, has_answered=has_answered)
 
 
 def with_reach_in_freeze(check: ServiceCheck, observed: Observed, until: float) -> ServiceCheck:
     """The application was certainly frozen from when that was known ``until`` then."""
-    answers = sum(observed.kills[0].known < at < until for at in _answers_until_failure(observed))
+    answers = sum(
+        observed.kills[0].confirmed_at < at < until for at in _answers_until_failure(observed)
+    )
     return _with_reach(check, observed, has_answered=answers >= MIN_FAILURES)
 
 
@@ -49,7 +51,7 @@ def with_reach_in_cut(check: ServiceCheck, pod: CutPod, front: str | None) -> Se
 
 
 def _answers_until_failure(observed: Observed) -> list[float]:
-    return [tried.at for tried in takewhile(_is_2xx, observed.of_victim)]
+    return [tried.at for tried in takewhile(_is_2xx, observed.victim_tries)]
 
 
 def _is_2xx(tried: Sample) -> bool:
@@ -70,7 +72,7 @@ def _with_reach(check: ServiceCheck, observed: Observed, *, has_answered: bool) 
         return check
     if has_answered:
         reach = Reach.REFUTED
-    elif _has_begun_to_fail(observed.of_victim, observed.sent) or check.failed >= MIN_FAILURES:
+    elif _has_begun_to_fail(observed.victim_tries, observed.sent) or check.failed >= MIN_FAILURES:
         reach = Reach.SHOWN
     elif proxied.container and proxied.is_proof:
         reach = Reach.UNCLEAR

@@ -86,7 +86,7 @@ class Senders(Struct, frozen=True):
         is_named = is_annotated(pod, serving.container) and serving.shape.alternative is None
         is_alone = len(pod.own_containers) == 1  # native sidecars stop only after it has exited
         has_front = serving.shape.front is not None
-        has_mesh = bool(serving.proxy or serving.blind)
+        has_mesh = bool(serving.mesh_proxy or serving.why_blind)
         is_direct = not (has_front or has_mesh) and (is_named or is_alone)
         return cls(is_direct, not (has_front and has_mesh), own_answers)
 
@@ -103,7 +103,7 @@ class Senders(Struct, frozen=True):
 
     def _attribute(self, tried: Sample, stops: Sequence[tuple[float, float]]) -> Sample:
         own = self._find_own_answer(tried.at)
-        if own and (own.refused or own.is_served):
+        if own and (own.is_refused or own.is_served):
             return replace(tried, error=tried.describe(), is_from_proxy=True)
         if not any(start <= tried.at < end for start, end in stops):
             return tried

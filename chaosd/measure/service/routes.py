@@ -131,7 +131,7 @@ def choose_route(
     host = f"{service.name}.{service.namespace}.svc"
     target = Route(address=service.spec.cluster_ip, port=port)
     route = _route_to_listener(subject, served, host, target)
-    if served.shape.proxy or served.blind:
+    if served.shape.proxy or served.why_blind:
         route = _route_past_proxy(subject, served, host, target, route)
     if route.proxied and served.shape.mesh and only_relays_tcp(served.shape.mesh):
         route = replace(route, proxied=replace(route.proxied, only_relays_tcp=True))
@@ -193,10 +193,10 @@ def _route_to_listener(subject: Subject, served: Serving, host: str, target: Rou
     request, why = _choose_request(subject, served, host)
     if request and request.strict:
         return replace(target, method=Method.PATH, request=request)
-    if served.blind:  # a sidecar accepts each connection, and answers each request somehow
+    if served.why_blind:  # a sidecar accepts each connection, and answers each request somehow
         if why and why.cause is CheckCause.OWNERS_PATH:
             return Route.unused(why)
-        return Route(why=f"connections prove nothing, because {served.blind}")
+        return Route(why=f"connections prove nothing, because {served.why_blind}")
     if subject.freezes and request is None:
         return Route(why=_why_no_request(subject, why), cause=why.cause if why else None)
     return Route(

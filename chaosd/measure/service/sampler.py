@@ -159,7 +159,7 @@ class ServiceSampler:
             return done
         self._shutdown.record_kill(kill)
         if self._in_flight:
-            self._in_flight.record_kill(kill.sent)
+            self._in_flight.record_kill(kill.sent_at)
         if intent.verdict is Verdict.INCONCLUSIVE:
             return done  # a command now waits only briefly for an earlier failure
         if (grace := _full_grace(service, intent)) is not None:
@@ -193,15 +193,15 @@ class ServiceSampler:
             if (observed := service.observed()) is None:
                 continue
             name = str(service.subject.workload)
-            grace = None if observed.crash else intent.grace_period_seconds
+            grace = None if observed.is_crash else intent.grace_period_seconds
             check = with_grace(service.check(observed), service.serving, grace)
             gap = None
             if name != intent.workload:
                 revision = service.subject.revision
                 check = replace(check, setup=revision.setup, stable_setup=revision.stable_setup)
-            elif observed.crash and self._crash and not costs_an_outage:
+            elif observed.is_crash and self._crash and not costs_an_outage:
                 shown = self._crash.evaluate(observed)
-            elif not observed.crash and not costs_an_outage:
+            elif not observed.is_crash and not costs_an_outage:
                 shown = self._evaluate_pods(service, intent, observed)
                 has_failed = check.failed and not service.why_sibling_suspect
                 if has_failed and not service.serving.is_cut_short(grace):
@@ -211,7 +211,9 @@ class ServiceSampler:
                     check = replace(check, worker=exited.worker)
                 if self._shutdown:
                     gap = self._shutdown.describe_gap(intent, observed.kills[0])
-            was_interrupted = bool(service.destination.unread or service.destination.diverted)
+            was_interrupted = bool(
+                service.destination.why_unread or service.destination.why_diverted
+            )
             shown = with_check(shown, name, check, gap, was_interrupted=was_interrupted)
         return shown
 
@@ -267,7 +269,7 @@ class ServiceSampler:
         for service in self._services:
             observed = service.observed()
             name = service.serving.service
-            if intent.placebo or not (observed and name) or service.destination.diverted:
+            if intent.placebo or not (observed and name) or service.destination.why_diverted:
                 continue
             if facts_of(intent.action).keeps_pod or _full_grace(service, intent) is not None:
                 subject, ports = service.subject, service.port_names
@@ -279,4 +281,4 @@ class ServiceSampler:
 def _full_grace(service: ServiceSamples, intent: Intent) -> float | None:
     """The victim's seconds to stop; None if the policy gave it fewer than it gets in a deploy."""
     grace = intent.grace_period_seconds
-    return None if service.serving.is_cut_short(grace) else grace or service.serving.grace
+    return None if service.serving.is_cut_short(grace) else grace or service.serving.grace_seconds

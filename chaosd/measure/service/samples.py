@@ -135,7 +135,7 @@ class ServiceSamples:
             sockets=self.sockets,
             controls_only_connect=self.controls_only_connect,
         )
-        if dialer.route.method is Method.ENDPOINTS or destination.diverted:
+        if dialer.route.method is Method.ENDPOINTS or destination.why_diverted:
             dialer.stop()
         else:
             start(dialer.run)
@@ -164,7 +164,7 @@ class ServiceSamples:
         A mesh moves its callers to other pods.
         """
         route = self.route
-        if len(self.pod.containers) < 2 or self.serving.blind or self.has_given_up:
+        if len(self.pod.containers) < 2 or self.serving.why_blind or self.has_given_up:
             return None
         return route.request
 
@@ -182,7 +182,7 @@ class ServiceSamples:
     @property
     def is_dialing(self) -> bool:
         """Whether its Service is being tried."""
-        return self._dialer.running
+        return self._dialer.is_running
 
     @property
     def awaits_first_try(self) -> bool:
@@ -259,11 +259,11 @@ class ServiceSamples:
     @property
     def emptied(self) -> bool:
         """Whether its Service was seen without a ready endpoint."""
-        return not all(snapshot.ready for snapshot in self._snapshots)
+        return not all(snapshot.ready_pods for snapshot in self._snapshots)
 
     @property
     def last_kill(self) -> KillTimes | None:
-        return max(self._kills.values(), key=lambda kill: kill.known, default=None)
+        return max(self._kills.values(), key=lambda kill: kill.confirmed_at, default=None)
 
     def stop(self) -> None:
         """Send no more traffic."""
@@ -285,7 +285,7 @@ class ServiceSamples:
         refused = list_refusals(self._dialer.tries())
         if why := why_odd_baseline(refused, self.route.method):
             self._dialer.reroute(
-                self.route.without_request(why, can_connect=not self.serving.blind)
+                self.route.without_request(why, can_connect=not self.serving.why_blind)
             )
 
     @property
@@ -315,9 +315,9 @@ class ServiceSamples:
         snapshot = EndpointSnapshot(
             at,
             is_victim_ready=any(endpoint.ready for endpoint in victim),
-            ready=_count_ready(self.endpoints),
-            took=at - started,
-            serving=serves,
+            ready_pods=_count_ready(self.endpoints),
+            read_seconds=at - started,
+            serving_pods=serves,
             is_victim_listed=any(endpoint.gets_requests for endpoint in victim),
         )
         self._snapshots.append(snapshot)
@@ -389,7 +389,9 @@ class ServiceSamples:
     def _victim_address(self, now: float) -> str | None:
         """Where to ask whether the victim's proxy answers without its application, if at all."""
         uid, kill = self.pod.uid, self.last_kill
-        is_due = self._hits_application and (kill is None or now < kill.known + ASK_VICTIM_SECONDS)
+        is_due = self._hits_application and (
+            kill is None or now < kill.confirmed_at + ASK_VICTIM_SECONDS
+        )
         # chaosd's own sidecar could take the request to another pod.
         if is_due and not self.subject.why_blind and self.destination.may_request(uid):
             return self.destination.pods[uid].status.pod_ip
@@ -423,11 +425,11 @@ class ServiceSamples:
         self._record_departures(intent)
         if intent.placebo:
             began = to_boot(self._clock, intent.reserved_at)
-            self._touched_at = self._kills.setdefault("", KillTimes(began, began)).known
+            self._touched_at = self._kills.setdefault("", KillTimes(began, began)).confirmed_at
         self._finish_if_over(intent, self._clock.boot())
 
     def _stop_if_diverted(self) -> None:
-        if diverted := self.destination.diverted:
+        if diverted := self.destination.why_diverted:
             self._diverted = diverted
             self.stop()
 
@@ -497,7 +499,7 @@ class ServiceSamples:
     def _is_calm(self, now: float) -> bool:
         if self._recovered_at is None or now < self._recovered_at:
             return False
-        is_down = bool(self._snapshots) and not self._snapshots[-1].serving
+        is_down = bool(self._snapshots) and not self._snapshots[-1].serving_pods
         if self.serving.by_role and is_down and now < self._touched_at + MAX_CHECK_SECONDS:
             return False  # its pods are back, but none has the role yet
         if not self.is_dialing:
@@ -526,7 +528,7 @@ class ServiceSamples:
 
     def observed(self) -> Observed | None:
         """Return all samples so far; None if the workload has lost no pod."""
-        kills = sorted(self._kills.values(), key=lambda kill: kill.sent)
+        kills = sorted(self._kills.values(), key=lambda kill: kill.sent_at)
         tries = self.finished_tries()
         if not kills:
             return None
@@ -535,12 +537,12 @@ class ServiceSamples:
         observed = Observed(
             kills=kills,
             tries=[tried for tried in tries if tried.at < until],
-            controls=self._list_controls(kills[0].sent, is_noisy=False),
+            controls=self._list_controls(kills[0].sent_at, is_noisy=False),
             snapshots=tuple(snapshot for snapshot in self._snapshots if snapshot.at <= until),
             recovered_at=self._recovered_at,
-            crash=self._crash,
+            is_crash=self._crash,
             has_given_up=self.has_given_up,
-            of_victim=self._dialer.victim_tries(),
+            victim_tries=self._dialer.victim_tries(),
         )
         evicted = self._evicted if self.is_readiness_path else ()
         ends = ((self._kills[uid], self._ended.get(uid, math.inf)) for uid in evicted)
@@ -555,9 +557,9 @@ class ServiceSamples:
         )
         controls = self._list_controls(observed.sent, is_noisy=noise.is_seen)
         # The victim gets as many requests as the Service, so it may show noise that they missed.
-        before = (tried for tried in observed.of_victim if tried.at < observed.sent)
+        before = (tried for tried in observed.victim_tries if tried.at < observed.sent)
         if noise.is_seen or any(tried.may_be_noise for tried in before):
-            observed = replace(observed, of_victim=without_lone_failures(observed.of_victim))
+            observed = replace(observed, victim_tries=without_lone_failures(observed.victim_tries))
         return replace(observed, tries=tries, controls=controls, noise=noise, noisy_tries=taken_out)
 
     def _list_controls(self, sent: float, *, is_noisy: bool) -> list[Sample]:
@@ -598,7 +600,7 @@ class ServiceSamples:
         if not self.serving.service and not self.pod.ready:
             return ServiceCheck(why="its pod was not Ready, so no Service may have listed it")
         check = check_service(self.serving, self.route, observed, self.subject.replicas)
-        if observed.crash and self._hits_application:
+        if observed.is_crash and self._hits_application:
             check = with_reach_in_crash(check, observed)
         if not self._costs_an_outage:
             check = allow_for_failover(check, self.serving, observed)
@@ -633,7 +635,7 @@ class ServiceSamples:
         """Name what cut the check short. A failure that was seen before that stands."""
         if check.served is Served.NO:
             return check
-        unread = self.destination.unread if check.served is Served.NOT_MEASURED else None
+        unread = self.destination.why_unread if check.served is Served.NOT_MEASURED else None
         why = self._diverted or (Why(unread) if unread else None)
         if not why:
             return check

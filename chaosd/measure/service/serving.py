@@ -56,26 +56,26 @@ _MAX_SERVICES = 100
 class Serving(Struct, frozen=True):
     """How a pod serves requests: for ``service``, at ``port`` of ``container``.
 
-    ``port_name`` is the Service's name for the port. ``alone`` is true if the Service has no other
-    pod. ``probe_path`` is what the kubelet requests at that port.
+    ``port_name`` is the Service's name for the port. ``is_only_pod`` is true if the Service has no
+    other pod. ``probe_path`` is what the kubelet requests at that port.
 
-    ``blind`` says why connections to the pod prove nothing. ``unprobed`` says why being Ready
-    doesn't mean that the pod answers.
+    ``why_blind`` says why connections to the pod prove nothing. ``why_unprobed`` says why being
+    Ready doesn't mean that the pod answers.
     """
 
     service: str = ""
     port: int = 0
     container: str = ""
-    grace: float = 30
-    blind: str = ""
-    alone: bool = False
+    grace_seconds: float = 30
+    why_blind: str = ""
+    is_only_pod: bool = False
     port_name: str = ""
     protocol: str = "http"
-    unprobed: str | None = None
+    why_unprobed: str | None = None
     probe_path: str | None = None
     probe_headers: ProbeHeaders = ProbeHeaders()
     has_pre_stop: bool = False
-    proxy: str | None = None
+    mesh_proxy: str | None = None
     """The proxy of a mesh that accepts the pod's connections."""
     by_role: bool = False
     """Whether the Service has only this pod of several because of its role, as with a primary."""
@@ -87,7 +87,7 @@ class Serving(Struct, frozen=True):
     """The first of the Service's other ports that callers use, those for HTTP or gRPC first."""
     is_port_chosen: bool = False
     """Whether its owner named the port."""
-    bad_choice: str | None = None
+    why_bad_choice: str | None = None
     """Why the Service and port that its owner chose can't be checked. There is no ``service``."""
     has_balancer: bool = False
     """Whether the pod or any of its Services shows a sign of a load balancer."""
@@ -99,7 +99,7 @@ class Serving(Struct, frozen=True):
     """Its application, the proxy in front of it, and the request that reaches it."""
     has_sidecars: bool = False
     unprobed_application: str | None = None
-    """Like ``unprobed``, which is about the port's container, for the application."""
+    """Like ``why_unprobed``, which is about the port's container, for the application."""
     http_ports: tuple[tuple[int, str], ...] = ()
     """The pod's first few ports for HTTP or gRPC in any Service, with what callers speak there."""
     worker: Worker | None = None
@@ -126,12 +126,12 @@ class Serving(Struct, frozen=True):
         return tuple(setting for setting, is_set in settings.items() if is_set)
 
     def is_cut_short(self, grace: float | None) -> bool:
-        """Whether ``grace`` is shorter than the grace period that the pod gets in a deploy."""
-        return grace is not None and grace < self.grace
+        """Whether ``grace_seconds`` is shorter than the grace period of the pod in a deploy."""
+        return grace is not None and grace < self.grace_seconds
 
     def is_dedicated(self, replicas: int) -> bool:
         """Whether the Service is for this pod alone, as each member of a database may have one."""
-        return self.alone and replicas > 1 and not self.by_role
+        return self.is_only_pod and replicas > 1 and not self.by_role
 
 
 class _Port(Struct, frozen=True):
@@ -298,7 +298,9 @@ def choose_serving(
     grace = pod.spec.termination_grace_period_seconds
     proxy = mesh_proxy(pod) or (subject.namespace_proxy if subject else None)
     is_probed = subject is not None and pod.is_health_check(subject.path)
-    unserved = Serving(grace=grace, proxy=proxy, shape=shape_of(pod), has_probed_path=is_probed)
+    unserved = Serving(
+        grace_seconds=grace, mesh_proxy=proxy, shape=shape_of(pod), has_probed_path=is_probed
+    )
     choice = None
     if subject and subject.service is not None:
         if not (choice := parse_local_service_port(subject.service, pod.namespace)):
@@ -311,7 +313,7 @@ def choose_serving(
         problem = f"names Service {choice.service}, which doesn't list this pod"
         return _with_bad_choice(unserved, problem)
     if not listings:
-        return _as_worker(pod, replace(unserved, blind="it is behind no Service"))
+        return _as_worker(pod, replace(unserved, why_blind="it is behind no Service"))
     routes = read_routes(listings)
     chooser = _Chooser(pod, unserved, subject, choice.port if choice else None, routes)
     served = _choose_service(pod, chooser, listings, services)
@@ -320,7 +322,7 @@ def choose_serving(
         each.command_line for each in pod.containers if each.name == served.shape.application
     )
     ports = chooser.name_ports(listings.values())
-    if served.bad_choice or not is_worker(next(commands, ()), ports, is_called=is_called):
+    if served.why_bad_choice or not is_worker(next(commands, ()), ports, is_called=is_called):
         return served
     return _as_worker(pod, served)
 
@@ -328,13 +330,13 @@ def choose_serving(
 def _as_worker(pod: ServingPod, served: Serving) -> Serving:
     """A worker needs no readiness probe, and its Service may lead to a port that is closed."""
     worker = describe_worker(pod, served.shape.application)
-    served = replace(served, worker=worker, unprobed=None, unprobed_application=None)
+    served = replace(served, worker=worker, why_unprobed=None, unprobed_application=None)
     containers = (*(pod.spec.containers or ()), *(pod.spec.init_containers or ()))
     if not served.port or any(
         served.port in it.port_numbers | it.probed_ports for it in containers
     ):
         return served
-    return replace(served, port=0, blind=f"no container declares port {served.port}")
+    return replace(served, port=0, why_blind=f"no container declares port {served.port}")
 
 
 def _choose_service(
@@ -359,7 +361,7 @@ def _choose_service(
     routed_path = options[best].serving.routed_path
     return replace(
         options[best].serving,
-        shape=replace(shape, mesh=options[best].serving.proxy),
+        shape=replace(shape, mesh=options[best].serving.mesh_proxy),
         has_sidecars=len(pod.containers) > 1,
         unprobed_application=_why_application_unprobed(pod, shape),
         http_ports=chooser.find_http_ports(listings.values()),
@@ -373,7 +375,7 @@ def _choose_service(
 
 def _with_bad_choice(unserved: Serving, problem: str) -> Serving:
     why = f"the annotation {CHECK_SERVICE} {problem}"
-    return replace(unserved, blind=why, bad_choice=why)
+    return replace(unserved, why_blind=why, why_bad_choice=why)
 
 
 class _Chooser:
@@ -403,11 +405,11 @@ class _Chooser:
         served = replace(
             self._unserved,
             service=listing.name,
-            proxy=self._unserved.proxy or service_proxy(service),
-            alone=alone,
+            mesh_proxy=self._unserved.mesh_proxy or service_proxy(service),
+            is_only_pod=alone,
             by_role=alone and self._replicas > 1 and self._may_select_others(service),
             lists_unready=service is not None and service.spec.publish_not_ready_addresses,
-            unprobed=None if self._is_probed else "it has no readiness probe",
+            why_unprobed=None if self._is_probed else "it has no readiness probe",
         )
         if self._named_port is not None:
             return _Option((), self._at_named_port(served, ports, service))
@@ -417,7 +419,7 @@ class _Chooser:
                 served = replace(served, lacks_http=False)
         else:
             why = f"no port of Service {listing.name} says that it speaks HTTP or gRPC"
-            served = replace(served, blind=why, lacks_http=True)
+            served = replace(served, why_blind=why, lacks_http=True)
         rank = (
             bool(ports) and not any(other.is_for_callers for other in ports),
             served.is_dedicated(self._replicas),
@@ -485,7 +487,7 @@ class _Chooser:
             why = (
                 f"port {named} of Service {served.service} doesn't say that it speaks HTTP or gRPC"
             )
-            return replace(served, blind=why, lacks_http=True)
+            return replace(served, why_blind=why, lacks_http=True)
         return replace(_at_port(served, port, ports), is_port_chosen=True)
 
 
@@ -505,10 +507,10 @@ def _at_port(served: Serving, port: _Port, ports: Sequence[_Port]) -> Serving:
         served,
         port=port.number,
         container=port.container.name,
-        blind=f"{served.proxy} accepts them in its place" if served.proxy else "",
+        why_blind=f"{served.mesh_proxy} accepts them in its place" if served.mesh_proxy else "",
         port_name=port.in_service.name,
         protocol=port.protocol or "",
-        unprobed=_why_unprobed(port.container),
+        why_unprobed=_why_unprobed(port.container),
         probe_path=request.path if request else None,
         probe_headers=request.headers if request else ProbeHeaders(),
         has_http_readiness=port.number in readiness,

@@ -46,7 +46,7 @@ class Sample(Struct, frozen=True):
     """Why the try counts as failed; "" if it doesn't, which needn't mean a 2xx."""
     status: int | None = None
     """The HTTP status, if there was a response."""
-    refused: bool = False
+    is_refused: bool = False
     """Whether the peer refused the connection."""
     is_from_proxy: bool = False
     """Whether the response is a known error of a proxy, and not the application's."""
@@ -93,9 +93,9 @@ class Sample(Struct, frozen=True):
         return self.is_from_proxy or self.status in (408, 429) or self.status >= 500
 
     @property
-    def turned_away(self) -> bool:
+    def is_turned_away(self) -> bool:
         """Whether the pod itself failed the try. Any other failure may be the network's."""
-        return self.refused or self.is_overloaded or bool(self.error and self.status)
+        return self.is_refused or self.is_overloaded or bool(self.error and self.status)
 
 
 class EndpointSnapshot(Struct, frozen=True):
@@ -107,14 +107,14 @@ class EndpointSnapshot(Struct, frozen=True):
     """Whether the victim is among the endpoints."""
     is_victim_ready: bool = True
     """Whether the victim takes requests."""
-    ready: int = 1
+    ready_pods: int = 1
     """How many pods take requests."""
-    successor: bool = False
+    is_successor_ready: bool = False
     """Whether the victim's successor takes requests."""
-    took: float = 0.0
+    read_seconds: float = 0.0
     """How many seconds the request took."""
-    serving: int = 1
-    """Like ``ready``, but including terminating pods that still pass their probe. Behind a
+    serving_pods: int = 1
+    """Like ``ready_pods``, but with terminating pods that still pass their probe. Behind a
     node-local Service, only those on the victim's node count."""
     is_victim_listed: bool = True
     """Whether kube-proxy sends requests to the victim, whether it is Ready or not."""
@@ -161,7 +161,9 @@ class Timeline(Struct, frozen=True):
     @property
     def successor_ready_at(self) -> float | None:
         """When the successor was first seen as a ready endpoint; None if it never was."""
-        return next((snapshot.at for snapshot in self.snapshots if snapshot.successor), None)
+        return next(
+            (snapshot.at for snapshot in self.snapshots if snapshot.is_successor_ready), None
+        )
 
     @property
     def has_successor_served(self) -> bool:
@@ -176,7 +178,7 @@ class Timeline(Struct, frozen=True):
         ready = self.successor_ready_at
         failures = [tried for tried in self.successor if tried.error]
         if turned_away:
-            failures = [tried for tried in failures if tried.turned_away]
+            failures = [tried for tried in failures if tried.is_turned_away]
         return 0.0 if ready is None or not failures else failures[-1].at - ready
 
     @property
@@ -220,7 +222,7 @@ class Timeline(Struct, frozen=True):
             return not any(tried.at >= ready for tried in self.successor)
         served = next(tried.at for tried in self.successor if not tried.error)
         # The gap lasts from the last sign that it was unready or failing until its first success.
-        unready = (read.at - read.took for read in self.snapshots if read.at < ready)
+        unready = (read.at - read.read_seconds for read in self.snapshots if read.at < ready)
         failed = (tried.at for tried in self.successor if tried.at < served)
         gap_seconds = served - max([self.sent, *unready, *failed])
         # Later samples are rarer on purpose.
@@ -229,13 +231,13 @@ class Timeline(Struct, frozen=True):
     @property
     def has_begun_late(self) -> bool:
         """Whether the first try was refused only after the kill, which may be why."""
-        return any(tried.refused and tried.at >= self.sent for tried in self.victim[:1])
+        return any(tried.is_refused and tried.at >= self.sent for tried in self.victim[:1])
 
     @property
     def listed_until(self) -> float:
         """Until when the victim was surely a ready endpoint of its Service."""
         # A read may show the state from when it was sent.
-        listed = [read.at - read.took for read in self.snapshots if read.is_victim_ready]
+        listed = [read.at - read.read_seconds for read in self.snapshots if read.is_victim_ready]
         return max([self.sent, *listed])
 
     @property
@@ -244,12 +246,12 @@ class Timeline(Struct, frozen=True):
         longest = 0.0
         outage_start = None
         for snapshot in self.snapshots:
-            if snapshot.ready:
+            if snapshot.ready_pods:
                 outage_start = None
                 continue
             if outage_start is None:
                 outage_start = snapshot.at
-            longest = max(longest, snapshot.at - snapshot.took - outage_start)
+            longest = max(longest, snapshot.at - snapshot.read_seconds - outage_start)
         return longest
 
 
@@ -285,7 +287,7 @@ def evaluate_shutdown(
     if not serving.service:
         return Shown()
     # "Blind" is why connections to the pods prove nothing. The EndpointSlices count even then.
-    blind = serving.blind or (MISSED_STOP if timeline.has_begun_late else "")
+    blind = serving.why_blind or (MISSED_STOP if timeline.has_begun_late else "")
     if not blind and (error := timeline.baseline_error):
         blind = (
             f"port {serving.port} didn't accept any before the kill ({error}), perhaps because of a"
@@ -302,11 +304,11 @@ def evaluate_shutdown(
     shown = with_results(Shown(blind=blind), results)
     # Without a probe that sends requests, a pod may accept connections and still answer with
     # errors.
-    if serving.unprobed and request is None and READY_TOO_EARLY in shown.passed:
+    if serving.why_unprobed and request is None and READY_TOO_EARLY in shown.passed:
         step = "add a gRPC readiness probe" if serving.lacks_http else Step.ADD_PATH.text()
         why = (
             f"its new pod accepted connections, but may have answered with errors at first,"
-            f" because {serving.unprobed}. To measure that, {step}"
+            f" because {serving.why_unprobed}. To measure that, {step}"
         )
         return with_results(shown, [Undecided(READY_TOO_EARLY, why)])
     return shown
@@ -328,7 +330,7 @@ def with_results(shown: Shown, results: Sequence[Result]) -> Shown:
 
 def describe_gap(serving: Serving, timeline: Timeline, grace: float | None = None) -> str | None:
     """Say where missing samples could hide a pod that fails its callers; None if nowhere."""
-    if not serving.service or serving.blind:
+    if not serving.service or serving.why_blind:
         return None
     if timeline.baseline_error:
         # A pod that couldn't be reached before the kill has no samples to miss.
@@ -388,7 +390,7 @@ def _check_start(timeline: Timeline, ready_at: float, request: Request | None) -
 
 def _check_endpoints(serving: Serving, timeline: Timeline, replicas: int) -> Iterator[Result]:
     """Check whether the Service always had a pod to send requests to."""
-    if serving.alone and replicas > 1:
+    if serving.is_only_pod and replicas > 1:
         return  # a Service for this pod alone, as each member of a database may have one
     outage_seconds = timeline.longest_outage_seconds
     if outage_seconds >= _MIN_NOTICEABLE:

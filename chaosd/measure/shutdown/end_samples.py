@@ -46,7 +46,7 @@ class EndSamples:
     @property
     def done(self) -> bool:
         """Whether the pod was seen to have ended."""
-        return self._exit.ended is not None
+        return self._exit.ended_at is not None
 
     def read(self, kill: KillTimes, grace: float) -> None:
         """Check whether the pod has ended, if a read is due. ``grace`` is in seconds."""
@@ -62,10 +62,10 @@ class EndSamples:
             return
         if pod is not None and pod.uid == self._pod.uid and not pod.finished:
             self._version = version  # the pod's own may be too old for a watch
-            self._exit = PodExit(still_running_at=started - kill.sent)
+            self._exit = PodExit(still_running_at=started - kill.sent_at)
             return
-        ended = clock.boot() - kill.sent
-        self._exit = replace(self._exit, ended=ended, statuses=self._pick_exits([pod]))
+        ended = clock.boot() - kill.sent_at
+        self._exit = replace(self._exit, ended_at=ended, statuses=self._pick_exits([pod]))
         # The exit codes matter if a container may have been killed, and for every worker.
         if self._exit.statuses or not (ended >= grace or self._worker_container):
             return
@@ -95,7 +95,7 @@ class EndSamples:
     @property
     def ended(self) -> float | None:
         """Seconds from the eviction until the pod was seen to have ended; None if it was not."""
-        return self._exit.ended
+        return self._exit.ended_at
 
     def evaluate(self, grace: float, closed: str | None = None) -> Shown:
         """Evaluate how the pod ended. ``closed`` is a container that stopped listening in time."""

@@ -35,7 +35,7 @@ class PodExit(Struct, frozen=True):
 
     still_running_at: float = 0.0
     """When the pod was last seen running."""
-    ended: float | None = None
+    ended_at: float | None = None
     """When it was first seen to have ended; None if it was not."""
     statuses: tuple[ContainerStatus, ...] = ()
     """The statuses with which its containers terminated."""
@@ -46,11 +46,11 @@ class PodExit(Struct, frozen=True):
 
 def evaluate_ending(pod: ServingPod, grace: float, ending: PodExit) -> Shown:
     """Evaluate how a pod ended, given ``grace`` seconds to stop."""
-    if ending.ended is None:
+    if ending.ended_at is None:
         return Shown(unknown={IGNORES_SIGTERM: "its exit was not seen"})
     # Within the grace period, the kubelet kills nothing, so no exit code is needed.
-    if ending.ended < grace:
-        return Shown(passed={IGNORES_SIGTERM: f"it ended within {math.ceil(ending.ended)} s"})
+    if ending.ended_at < grace:
+        return Shown(passed={IGNORES_SIGTERM: f"it ended within {math.ceil(ending.ended_at)} s"})
     ends = {status.name: status.state.terminated for status in ending.statuses}
     exit_codes = {
         name: end.exit_code

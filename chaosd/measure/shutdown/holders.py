@@ -98,11 +98,11 @@ def _choose_holder(
     if subject.slow_path is None and not (speaks_grpc and asks_for_calls):
         return Shown()
     # A mesh's proxy, for example, would hold the connection in the pod's place.
-    if serving.blind:
+    if serving.why_blind:
         code = CLOSES_WITHOUT_GOAWAY if speaks_grpc else CUTS_REQUESTS
-        return Shown(unknown={code: f"connections to its pod prove nothing: {serving.blind}"})
+        return Shown(unknown={code: f"connections to its pod prove nothing: {serving.why_blind}"})
     hooks = {container.name: container.pre_stop for container in pod.spec.containers or ()}
-    stop = Stop(serving.grace, sleep_seconds(hooks.get(serving.container)) or 0)
+    stop = Stop(serving.grace_seconds, sleep_seconds(hooks.get(serving.container)) or 0)
     peer = peer_of(service)
     if speaks_grpc and asks_for_calls:
         return GoAwayWatch(peer, stop, clock)

@@ -113,7 +113,7 @@ class PooledCaller(VictimClient):
         ):
             return True
         # After two refusals in a row, the pod has stopped listening.
-        return [sample.refused for sample in self._samples[-2:]] == [True, True]
+        return [sample.is_refused for sample in self._samples[-2:]] == [True, True]
 
     def _call(self, request: Request) -> None:
         """Send one request, and record its sample if it says anything about the pod."""

@@ -7,7 +7,7 @@ client with a connection pool. After the kill, it uses their answers to correct 
 results (a ``Shown``), and adds the figures of these *kept connections*.
 
 The *owner's path* is one that the workload's owner has named in an annotation (``Method.PATH``).
-``serving.blind`` says why bare connections prove nothing, as in a mesh. Times are on the boot
+``serving.why_blind`` says why bare connections prove nothing, as in a mesh. Times are on the boot
 clock.
 """
 
@@ -47,7 +47,7 @@ class KeptConnectionSamples:
         """Whether chaosd's connections may end at a proxy on its own side."""
         self.has_slow_tail = False
         """Whether some requests to its Service hang without a kill."""
-        may_have_proxy = serving.shape.proxy or serving.blind or serving.shape.alternative
+        may_have_proxy = serving.shape.proxy or serving.why_blind or serving.shape.alternative
         # Direct: the owner's path reaches the application without a proxy. That gets several
         # callers, so that one hanging request doesn't hide how the pod stops.
         self._is_direct = service.route.method is Method.PATH and (
@@ -57,7 +57,7 @@ class KeptConnectionSamples:
         self._callers = [
             caller_type(
                 peer_of(service),
-                Stop(serving.grace),
+                Stop(serving.grace_seconds),
                 clock,
                 self._next_request,
                 is_relayed=self.is_relayed,
@@ -73,7 +73,7 @@ class KeptConnectionSamples:
     def request(self) -> Request | None:
         """The request that reaches the application through a known proxy; None if none works."""
         service = self._service
-        has_proxy = self._serving.shape.proxy or self._serving.blind
+        has_proxy = self._serving.shape.proxy or self._serving.why_blind
         is_working = not (service.has_given_up or self._baseline_problem)
         route = service.route
         return route.request if has_proxy and is_working and route.reaches_application else None
@@ -86,7 +86,7 @@ class KeptConnectionSamples:
     def _next_request(self) -> Request | None:
         """Return what the callers send next. None ends their calls."""
         service = self._service
-        if self._serving.shape.proxy or self._serving.blind or self._baseline_problem:
+        if self._serving.shape.proxy or self._serving.why_blind or self._baseline_problem:
             return self.request_for(service.pod)
         if self._is_direct:
             return None if service.has_given_up else service.route.request
@@ -99,16 +99,18 @@ class KeptConnectionSamples:
         """Tell the callers of the kill, and of when the victim left its Service."""
         # The first time: calls that failed before the kill make later failures meaningless.
         if self._sent_at == math.inf and self._next_request():
-            self._baseline_problem = self._all_calls.baseline_problem(kill.sent)
-        self._sent_at = kill.sent
-        is_closed = any(tried.refused for tried in timeline.victim[-1:])
+            self._baseline_problem = self._all_calls.baseline_problem(kill.sent_at)
+        self._sent_at = kill.sent_at
+        is_closed = any(tried.is_refused for tried in timeline.victim[-1:])
         has_left = any(not snapshot.is_victim_ready for snapshot in timeline.snapshots[-1:])
         for caller in self._callers:
-            caller.record_kill(kill.sent)
+            caller.record_kill(kill.sent_at)
             # Some servers close their port, and then serve open connections until SIGKILL.
             caller.is_draining |= is_closed and self.request is None
             if has_left and caller.routed_until == math.inf:
-                caller.routed_until = kill.known + timeline.since(kill.known).routed_until
+                caller.routed_until = (
+                    kill.confirmed_at + timeline.since(kill.confirmed_at).routed_until
+                )
 
     def close(self) -> None:
         """Send nothing more."""
@@ -146,7 +148,7 @@ class KeptConnectionSamples:
         if not self.is_relayed:
             kept = record_calls(
                 self._all_calls,
-                kill.sent,
+                kill.sent_at,
                 is_readiness_path=self._service.is_readiness_path,
                 is_direct=self._is_direct and not is_cut_short,
             )
@@ -155,13 +157,13 @@ class KeptConnectionSamples:
             return without_calls(shown, order, self._why_uncalled) if serving.shape.front else shown
         if is_cut_short:
             return shown
-        return with_calls(shown, serving, timeline, self.calls.since(kill.known), order)
+        return with_calls(shown, serving, timeline, self.calls.since(kill.confirmed_at), order)
 
     def has_missed_stop(self, timeline: Timeline, kill: KillTimes) -> bool:
         """Whether missing calls could hide an application that stops too soon."""
         if self.request is None:
             return self._baseline_problem == MISSED_STOP
-        return self.calls.since(kill.known).has_missed_stop(timeline)
+        return self.calls.since(kill.confirmed_at).has_missed_stop(timeline)
 
     @property
     def _why_uncalled(self) -> str:

@@ -80,15 +80,15 @@ class ShutdownSamples:
         """How the victim serves its Service, as far as these samples can see."""
         serving = self._service.serving
         # A request that reaches the application sees through a mesh.
-        return replace(serving, blind="") if self._proxied.request else serving
+        return replace(serving, why_blind="") if self._proxied.request else serving
 
     @property
     def failed_request(self) -> Request | None:
         """The request that a probe must send to hold the successor back; None for a connection."""
         failures = [tried for tried in self._timeline.successor if tried.error]
         # If the proxy in front only refused connections, it was the proxy that started late.
-        is_front_late = self._serving.shape.front and all(tried.refused for tried in failures)
-        return None if is_front_late and not self._service.serving.blind else self.request
+        is_front_late = self._serving.shape.front and all(tried.is_refused for tried in failures)
+        return None if is_front_late and not self._service.serving.why_blind else self.request
 
     @property
     def request(self) -> Request | None:
@@ -103,7 +103,7 @@ class ShutdownSamples:
     @property
     def blind(self) -> bool:
         """Whether connections to the pods would prove nothing."""
-        if self._serving.blind:
+        if self._serving.why_blind:
             return True
         return self._has_victim_failed and bool(self._timeline.baseline_error)
 
@@ -141,12 +141,12 @@ class ShutdownSamples:
 
     def record_kill(self, kill: KillTimes) -> None:
         """Note when the eviction was sent. The sampler calls this in each round from then on."""
-        self._timeline = replace(self._timeline, sent=kill.sent)
+        self._timeline = replace(self._timeline, sent=kill.sent_at)
         self._proxied.follow(kill, self._timeline)
 
     def connect(self) -> None:
         """Try each pod that there is still something to learn from."""
-        self._why_ended = self._destination.diverted
+        self._why_ended = self._destination.why_diverted
         timeline = self._timeline
         if self._may_try_victim() and (tried := self._try(self._pod)):
             if tried.error:  # the kill may have come while it tried
@@ -154,7 +154,7 @@ class ShutdownSamples:
                 self._has_victim_failed = True
             timeline = replace(timeline, victim=(*timeline.victim, tried))
         pod = self._successor_pod
-        is_awaited = not (self._serving.blind or timeline.has_successor_served)
+        is_awaited = not (self._serving.why_blind or timeline.has_successor_served)
         is_allowed = pod and is_awaited and self._destination.may_connect(pod.uid)
         if pod and is_allowed and (tried := self._try_successor(pod)):
             timeline = replace(timeline, successor=(*timeline.successor, tried))
@@ -222,7 +222,9 @@ class ShutdownSamples:
             and not self._is_successor_serving
         ):
             # It was deleted before it served, and any pod may get its address.
-            snapshots = [replace(earlier, successor=False) for earlier in self._timeline.snapshots]
+            snapshots = [
+                replace(earlier, is_successor_ready=False) for earlier in self._timeline.snapshots
+            ]
             self._successor_pod = None
             self._timeline = replace(self._timeline, successor=(), snapshots=snapshots)
         try:
@@ -235,7 +237,7 @@ class ShutdownSamples:
             snapshot,
             has_victim=bool(victim_endpoints),
             is_victim_ready=any(endpoint.ready for endpoint in victim_endpoints),
-            successor=bool(new and new.ready),
+            is_successor_ready=bool(new and new.ready),
         )
         self._timeline = replace(self._timeline, snapshots=(*self._timeline.snapshots, snapshot))
 
@@ -277,14 +279,14 @@ class ShutdownSamples:
             # A request may have hung in chaosd's own proxy, or for what slowed the old pods too.
             if tried.has_hung and (is_relayed or self._service.has_slow_controls(tried.at)):
                 successor[index] = replace(tried, has_hung=False)
-        timeline = replace(self._timeline, successor=successor).since(kill.known)
+        timeline = replace(self._timeline, successor=successor).since(kill.confirmed_at)
         grace = intent.grace_period_seconds
         shown = evaluate_shutdown(self._serving, timeline, intent.desired, grace, self.request)
         shown = self._proxied.correct(shown, timeline, kill, grace)
         if is_relayed:
-            shown = replace(shown, blind=self._service.serving.blind)
-        why = self._why_ended.text if self._why_ended else self._destination.unread
-        if why is None or self._serving.blind:
+            shown = replace(shown, blind=self._service.serving.why_blind)
+        why = self._why_ended.text if self._why_ended else self._destination.why_unread
+        if why is None or self._serving.why_blind:
             return shown
         # The samples were interrupted. That is the reason for each weakness that is still open.
         seen = {weakness.code for weakness in shown.weaknesses} | shown.passed.keys()
@@ -293,30 +295,34 @@ class ShutdownSamples:
 
     def describe_gap(self, intent: Intent, kill: KillTimes) -> str | None:
         """Say where its samples could have missed a weakness; None if nowhere."""
-        timeline = self._timeline.since(kill.known)
+        timeline = self._timeline.since(kill.confirmed_at)
         grace = intent.grace_period_seconds
         if self._proxied.is_relayed:  # it made no bare connections
-            timeline = replace(timeline, victim=self._proxied.calls.since(kill.known).samples)
+            timeline = replace(
+                timeline, victim=self._proxied.calls.since(kill.confirmed_at).samples
+            )
         gap = describe_gap(self._serving, timeline, grace)
         if self._proxied.has_missed_stop(timeline, kill) and not self._serving.is_cut_short(grace):
             gap = MISSED_STOP
         if not gap:
             return None
         # Name the cause of the gap, if it is known.
-        return self._why_ended.text if self._why_ended else self._destination.unread or gap
+        return self._why_ended.text if self._why_ended else self._destination.why_unread or gap
 
     def closed_container(self, grace: float) -> str | None:
         """Name the victim's container if it stopped serving well within ``grace`` seconds."""
         timeline = self._timeline
         by = timeline.sent + grace - 1
-        if self._service.serving.blind:  # a mesh's proxy may have stopped, and not the container
+        if (
+            self._service.serving.why_blind
+        ):  # a mesh's proxy may have stopped, and not the container
             return None
         if any(error.at < by for error in self._proxied.calls.proxy_errors):
             return self._serving.shape.application
         if self.blind or timeline.refused_at is None or timeline.refused_at >= by:
             return None
         # Only a refusal shows a closed port. Any other failure may be the network's.
-        return self._serving.container if timeline.victim[-1].refused else None
+        return self._serving.container if timeline.victim[-1].is_refused else None
 
     def add_moments(self, moments: Moments, began: float) -> Moments:
         """Add the victim's and the successor's times to the kill's timeline."""

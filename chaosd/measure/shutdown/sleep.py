@@ -38,7 +38,7 @@ def suggest_sleep(serving: Serving) -> str:
     """Write the patch for a plain pod: one container, without a hook or a liveness probe."""
     name = serving.container
     sleep = change_containers([name], {name: _sleep_hook(PRE_STOP_SLEEP, as_action=True)})
-    return write_patch(change_pod({_GRACE: round(serving.grace) + PRE_STOP_SLEEP, **sleep}))
+    return write_patch(change_pod({_GRACE: round(serving.grace_seconds) + PRE_STOP_SLEEP, **sleep}))
 
 
 def suggest_pod_sleep(
@@ -53,7 +53,7 @@ def suggest_pod_sleep(
     failed = patchable.failed_sleeps  # by container, the seconds that a hook should have slept
     increase = max(increase, failed.get(server.name, 0))
     # The grace period grows with the sleep, or the program would have less time for its requests.
-    grace = round(serving.grace) + increase
+    grace = round(serving.grace_seconds) + increase
     server_sleep = 0 if server.name in failed else plain_sleep(server)
     is_injected = patchable.is_injected(server.name)  # by a webhook, so no patch reaches it
     # The hook's command failed, and no patch can replace it with a sleep action.

@@ -66,7 +66,7 @@ def stop_order_of(pod: ServingPod, serving: Serving) -> StopOrder | None:
         application,
         proxy,
         pod.spec.termination_grace_period_seconds,
-        keeps_callers=not serving.blind,
+        keeps_callers=not serving.why_blind,
         is_native=proxy.name in native,
         is_guess=serving.shape.is_guess,
     )

@@ -93,6 +93,6 @@ def _with_sigterm_exit(shown: Shown, pod: ServingPod, ending: PodExit, worker: C
     if ending.still_running_at > limit and len(pod.containers) == 1:
         seen = f"it took over {math.floor(ending.still_running_at)} s to stop"
         return replace(shown, passed=shown.passed | {DROPS_WORK: seen})
-    is_at_once = ending.ended is not None and ending.ended <= limit
+    is_at_once = ending.ended_at is not None and ending.ended_at <= limit
     hint = wording.describe_sigterm_exit(worker.name, is_at_once=is_at_once)
     return replace(shown, unknown=shown.unknown | {DROPS_WORK: hint})

@@ -73,11 +73,11 @@ class HitService(Struct, frozen=True):
 
     workload: WorkloadKey
     name: str
-    since: float
+    hit_at: float
     """When the workload's first pod was hit, on the boot clock (seconds that never jump)."""
-    ports: Sequence[str] = ()
+    port_names: Sequence[str] = ()
     """The names of the Service's ports."""
-    emptied: bool = False
+    was_emptied: bool = False
     """Whether the Service was seen without a ready endpoint."""
     pods: int = 1
     """How many pods shared its requests."""
@@ -141,9 +141,9 @@ class RealTraffic:
                 targets = []
                 for service in services:
                     namespace = service.workload.namespace
-                    counters = namesakes.find_counters(namespace, service.name, service.ports)
+                    counters = namesakes.find_counters(namespace, service.name, service.port_names)
                     if counters:
-                        targets.append(_Target(service, counters, sampled_at - service.since))
+                        targets.append(_Target(service, counters, sampled_at - service.hit_at))
                 traffic |= self._wait_and_count(intent_id, targets, client, server)
             except (InDoubtError, CallFailed) as error:
                 is_doubt = isinstance(error, InDoubtError)
@@ -167,7 +167,7 @@ class RealTraffic:
                 return {}
             windows = [_choose_window(intent, target, intents) for target in targets]
             ends = [
-                target.service.since + window.end_seconds(target.counters)
+                target.service.hit_at + window.end_seconds(target.counters)
                 for target, window in zip(targets, windows, strict=True)
             ]
             seconds_left = max(ends) + _INGESTION_SECONDS - clock.boot()
@@ -184,7 +184,7 @@ class RealTraffic:
             counted = Counted(
                 sources=count_service(store, target.counters, window),
                 unavoidable=excused_seconds(intent, workload),
-                was_emptied=service.emptied,
+                was_emptied=service.was_emptied,
                 has_other_kill=is_mixed_with_another_kill(intent, workload, intents.values()),
                 pods=max(1, service.pods),
             )

@@ -189,7 +189,7 @@ def _summarize(
             continue
         is_over = kill.id not in counted
         if assessed.has_own_failure:
-            is_over = not progress.standing_of_failure(assessed.kind, assessed.subject).needs_fix
+            is_over = not progress.standing_of_failure(assessed.kind, assessed.dependency).needs_fix
         for title in _list_open_fixes(assessed, progress, stuck_callers, is_over=is_over):
             fixes.setdefault(title, kill.id)
         is_measured |= assessed.is_decided

@@ -148,7 +148,7 @@ class _Timeline:
     def _signal(self) -> Entry:
         told_to = self._facts.told_to
         label = f"Told to {told_to}" if told_to else verb(self._action).label
-        hit = self._context.hit
+        hit = self._context.hit_at
         if hit is None:
             why = "it was not confirmed" if self._kill.unclear else "its time was not recorded"
             return Unmeasured("the signal", why if self._times else NOT_RECORDED)

@@ -40,7 +40,7 @@ def observe(*failing, empty=(0, 0)):
         for n in range(-50, 1100)
     ]
     snapshots = [
-        EndpointSnapshot(at, serving=not empty[0] <= at < empty[1]) for at in range(-5, 110)
+        EndpointSnapshot(at, serving_pods=not empty[0] <= at < empty[1]) for at in range(-5, 110)
     ]
     return Observed([KillTimes(0, NOTICED)], tries, snapshots=snapshots, recovered_at=100)
 
@@ -118,7 +118,7 @@ def test_the_gap_of_a_failover_hides_how_long_the_dead_primary_was_listed():
 
 
 def test_a_readiness_probe_is_no_advice_for_a_service_whose_pods_all_died():
-    check = by_endpoints(Serving("web", 8080, "main", unprobed="it has no readiness probe"))
+    check = by_endpoints(Serving("web", 8080, "main", why_unprobed="it has no readiness probe"))
     assert check.cause is CheckCause.UNPROBED
     check = count_hidden_outage(check, ENDPOINTS, is_certain=True)
     assert (check.served, check.cause) == (Served.NO, CheckCause.NOT_OPTED_IN)

@@ -61,7 +61,7 @@ def showed(observed, earlier=(), shown=SOUND, hook=None, **fields):
     lifecycle = {"preStop": hook or {"sleep": {"seconds": observed.sleep_seconds}}}
     spec = {"containers": [{"name": "app", "lifecycle": lifecycle}, {"name": "proxy"}]}
     pod = msgspec.convert({"metadata": {**META, "name": "a"}, "spec": spec}, ServingPod)
-    serving = Serving(container="app", grace=26 + observed.sleep_seconds)
+    serving = Serving(container="app", grace_seconds=26 + observed.sleep_seconds)
     evicted = Evicted(pod, serving, Patchable(("app", "proxy")))
     return with_front_door(shown, judged(observed, **fields), evicted, earlier)
 
@@ -199,7 +199,9 @@ EARLY, DROPS, LAGS = "readyTooEarly", "dropsConnections", "balancerLags"
 def test_the_fix_for_a_url_fits_the_pod_and_the_time_of_the_failures(container, observed, codes):
     spec = {"containers": [{"name": "app", **container}]}
     pod = msgspec.convert({"metadata": {**META, "name": "a"}, "spec": spec}, ServingPod)
-    serving = Serving(container="app", unprobed=None if "readinessProbe" in container else "none")
+    serving = Serving(
+        container="app", why_unprobed=None if "readinessProbe" in container else "none"
+    )
     clues = find_clues(replace(observed, successor_ready_at=3))
     result = judged(observed, is_url=True)
     shown = with_front_door(Shown(), result, Evicted(pod, serving), None, clues)

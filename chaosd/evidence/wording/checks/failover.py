@@ -116,7 +116,7 @@ class FailoverWording(CheckWording[FailoverCheck]):
             return row
         facts = facts_of(context.kill.kind.action)
         # A failover counts from the request of an eviction, and else from the helper's signal.
-        origin = 0.0 if facts.removes_pod else context.hit
+        origin = 0.0 if facts.removes_pod else context.hit_at
         if origin is None:
             return replace(row, when="no time recorded")
         at = origin + failover.seconds
