@@ -18,7 +18,7 @@ from chaosd.ledger.shown import Method
 from chaosd.measure.own_pod import read_why_blind
 from chaosd.measure.service.destination import Destination
 from chaosd.measure.service.dry_check import DryCheck, run_dry_check
-from chaosd.measure.service.templates import read_pod_as_written
+from chaosd.measure.service.pod_as_written import read_pod_as_written
 from chaosd.text import as_sentence
 from chaosd.victims.target import Scope
 

@@ -14,7 +14,7 @@ from chaosd.daemon.names import Names
 from chaosd.daemon.was_it_chaosd import was_it_chaosd
 from chaosd.evidence.fleet.control_plane import is_of_control_plane
 from chaosd.evidence.fleet.judged_workload import NO_OWNER
-from chaosd.evidence.fleet.judgement import Evidence
+from chaosd.evidence.fleet.report import Evidence
 from chaosd.evidence.wording.history_answer import judge_kills
 from chaosd.evidence.wording.history_text import describe_answer
 from chaosd.history.answer import DEFAULT_LIMIT, Answer, Place, Question

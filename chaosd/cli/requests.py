@@ -9,7 +9,7 @@ from chaosd.calls import CallFailed
 from chaosd.cli.output import Failed
 from chaosd.cli.session import Session, identify_user, poll
 from chaosd.config.model import Action
-from chaosd.evidence.outages import describe_outages
+from chaosd.evidence.node_outages import describe_outages
 from chaosd.kill.attempt import BEGUN, SKIPPED, UNKNOWN
 from chaosd.kill.lead import read_spec, seconds_unrenewed
 from chaosd.ledger.ledger import Intent, Request, Result

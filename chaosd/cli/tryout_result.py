@@ -8,7 +8,7 @@ from chaosd.cli.output import say, write
 from chaosd.cli.requests import Answer
 from chaosd.cli.session import Session
 from chaosd.cli.verdict import AttemptState, as_verdict, judge_answer
-from chaosd.evidence.fixes.weaknesses import Fix
+from chaosd.evidence.fixes.fix_list import Fix
 from chaosd.evidence.result import KillResult
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.refusals import real_reasons

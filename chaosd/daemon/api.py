@@ -35,9 +35,9 @@ from chaosd.daemon.queries import (
 )
 from chaosd.daemon.was_it_chaosd import was_it_chaosd
 from chaosd.daemon.wiring import Connection
-from chaosd.evidence.fleet.judgement import Evidence
 from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.fleet.recent_assessments import RecentAssessments
+from chaosd.evidence.fleet.report import Evidence
 from chaosd.evidence.wording.history_answer import JudgedAnswer, judge_kills
 from chaosd.findings import Risks
 from chaosd.history.answer import Question, read_known

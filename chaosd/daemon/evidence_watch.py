@@ -6,7 +6,7 @@ from datetime import datetime
 
 from chaosd.config.model import Configuration, OptIn
 from chaosd.daemon.wiring import Connection
-from chaosd.evidence.fleet.weeks import count_weeks
+from chaosd.evidence.fleet.weekly_kills import count_weeks
 from chaosd.history.answer import Place, read_known
 from chaosd.k8s.meta import Object
 from chaosd.k8s.workloads import Workload

@@ -12,7 +12,7 @@ from chaosd.measure.aftermath.watch import Aftermath
 from chaosd.measure.callers.watch import CallerWatch
 from chaosd.measure.kubernetes_api.meter import ApiMeter
 from chaosd.measure.sampler import KillMeter
-from chaosd.measure.traffic.bystanders import BystanderTraffic
+from chaosd.measure.traffic.bystander_errors import BystanderTraffic
 from chaosd.risks.cluster import name_owner
 
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from starlette.responses import Response, StreamingResponse
 from starlette.types import Receive, Scope, Send
 
-from chaosd.evidence.fleet.judgement import Evidence
+from chaosd.evidence.fleet.report import Evidence
 
 WORKLOADS_PER_CHUNK = 1000
 _MEDIA_TYPE = "application/json"

@@ -11,7 +11,7 @@ from starlette.exceptions import HTTPException
 
 from chaosd.daemon.api import Api
 from chaosd.daemon.queries import WorkloadsQuery, read_query
-from chaosd.evidence.fleet.judgement import Evidence
+from chaosd.evidence.fleet.report import Evidence
 from chaosd.history.answer import newest_kills
 from chaosd.kill.context import Context
 from chaosd.outputs.pages.matrix import Rows, Selection, lay_out

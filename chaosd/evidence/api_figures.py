@@ -8,7 +8,7 @@ A clause claims only what was seen. If chaosd missed some reads, for example, a 
 least 4.0 s".
 """
 
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
 from chaosd.ledger.api_reads import NOTICEABLE_STALL, STALL_LIMIT, ApiReads, ServerReads
 
 _MAX_UNSEEN_SECONDS = 2.0

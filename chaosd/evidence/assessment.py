@@ -22,11 +22,11 @@ from msgspec.structs import replace
 
 from chaosd.actions import facts_of
 from chaosd.evidence.checks.table import checks_of
-from chaosd.evidence.codes import LOSES_DATA
 from chaosd.evidence.coverage import BlindSpot
 from chaosd.evidence.measurement import weigh
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.survival import find_other_cause, judge_survival
+from chaosd.evidence.weakness_table import LOSES_DATA
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey

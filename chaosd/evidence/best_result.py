@@ -16,10 +16,10 @@ from chaosd.actions import facts_of
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.coverage import describe_next_step
+from chaosd.evidence.next_steps import Step
 from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.steps import Step
 from chaosd.evidence.wording.checks.combined import CombinedWording
-from chaosd.evidence.wording.measurement import explain_unmeasured
+from chaosd.evidence.wording.long_form import explain_unmeasured
 from chaosd.history.records import Kill
 from chaosd.ledger.callers import RealCallers
 from chaosd.ledger.failure_kind import FailureKind

@@ -10,7 +10,7 @@ clause says that a call failed.
 froze.
 """
 
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
 from chaosd.ledger.callers import Caller, Conduct
 from chaosd.ledger.shown import FrozenPod
 

@@ -25,8 +25,8 @@ from datetime import datetime, timedelta
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import FALLS_WITH_OTHERS
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
+from chaosd.evidence.weakness_table import FALLS_WITH_OTHERS
 from chaosd.evidence.wording.findings import bystanders as words
 from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill

@@ -19,7 +19,7 @@ from enum import StrEnum
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.steps import Step, StepText
+from chaosd.evidence.next_steps import Step, StepText
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.ledger.shown import CheckCause, Served, ServiceCheck
 from chaosd.ledger.witnessed import Witnessed

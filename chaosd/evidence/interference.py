@@ -18,8 +18,8 @@ from collections.abc import Iterator, Sequence
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
 from chaosd.evidence.checks.base import Check
-from chaosd.evidence.codes import WEAKNESSES, Onset
 from chaosd.evidence.measurement import Measurement
+from chaosd.evidence.weakness_table import WEAKNESSES, Onset
 from chaosd.evidence.witness import is_outage_too_long
 from chaosd.ledger.changes import Change
 from chaosd.ledger.shown import CheckCause, Served

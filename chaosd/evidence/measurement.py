@@ -32,7 +32,7 @@ from chaosd.evidence.coverage import (
     with_unchecked_data,
     with_witness,
 )
-from chaosd.evidence.hit import with_untested_application
+from chaosd.evidence.tested_container import with_untested_application
 from chaosd.evidence.witness import check_witness
 from chaosd.ledger.shown import Served, ServiceCheck
 from chaosd.ledger.witnessed import Witnessed

@@ -22,11 +22,11 @@ RECOVERED, and that is enough to confirm the fix of what the same test had found
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
 from chaosd.evidence.checks.front_door import FrontDoorCheck
 from chaosd.evidence.coverage import Basis
-from chaosd.evidence.hit import judge_hit
 from chaosd.evidence.interference import find_interference
 from chaosd.evidence.lost_dependency import find_lost_dependency
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.tested_container import judge_hit
 from chaosd.ledger.changes import Change
 from chaosd.ledger.shown import Served
 

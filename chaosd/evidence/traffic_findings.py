@@ -10,9 +10,9 @@ open. That happens whenever a record is read. No finding is stored.
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.base import not_measured
-from chaosd.evidence.codes import FAILS, KEEPS_FAILING
 from chaosd.evidence.fixes import real_traffic as words
 from chaosd.evidence.traffic_rule import Level, judge_traffic
+from chaosd.evidence.weakness_table import FAILS, KEEPS_FAILING
 from chaosd.ledger.shown import CheckCause, Moments, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.traffic import Counted, RealErrors
 

@@ -12,8 +12,8 @@ as "3 of 35 acknowledged test writes lost".
 
 from collections.abc import Iterator
 
-from chaosd.evidence.codes import LONG_OUTAGE, LOSES_DATA
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
+from chaosd.evidence.weakness_table import LONG_OUTAGE, LOSES_DATA
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.shown import Served, ServiceCheck, Weakness
 from chaosd.ledger.witnessed import Loss, Witnessed, WitnessFault

@@ -17,7 +17,16 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.combined import CombinedChecks
-from chaosd.evidence.codes import (
+from chaosd.evidence.coverage import Coverage
+from chaosd.evidence.fixes.patches import with_custom_resource_note
+from chaosd.evidence.interference import find_doubtful_weaknesses
+from chaosd.evidence.measurement import Measurement
+from chaosd.evidence.node_outages import explain_outage, explain_sudden_outage
+from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.survival import has_withstood
+from chaosd.evidence.tested_container import Aim, aim_of
+from chaosd.evidence.traffic_findings import with_doubt
+from chaosd.evidence.weakness_table import (
     CALLER_STAYS,
     LOSES_DATA,
     NO_CAPACITY,
@@ -29,15 +38,6 @@ from chaosd.evidence.codes import (
     Retest,
     facts_of_weakness,
 )
-from chaosd.evidence.coverage import Coverage
-from chaosd.evidence.fixes.patches import with_custom_resource_note
-from chaosd.evidence.hit import Aim, aim_of
-from chaosd.evidence.interference import find_doubtful_weaknesses
-from chaosd.evidence.measurement import Measurement
-from chaosd.evidence.outages import explain_outage, explain_sudden_outage
-from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.survival import has_withstood
-from chaosd.evidence.traffic_findings import with_doubt
 from chaosd.evidence.witness import witness_weaknesses
 from chaosd.history.kinds import nouns
 from chaosd.history.revision import has_new_setup

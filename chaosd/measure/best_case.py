@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from chaosd.actions import CheckName, facts_of_policy
 from chaosd.api_client.api import Api
 from chaosd.config.model import Policy
-from chaosd.evidence.codes import CUTS_REQUESTS
+from chaosd.evidence.weakness_table import CUTS_REQUESTS
 from chaosd.k8s.default_container import name_default_container
 from chaosd.kill.measurement_plan import BASELINE, DoorPlan, Subject, follows_shutdown
 from chaosd.ledger.callers import RealCallers
@@ -26,16 +26,16 @@ from chaosd.measure.callers.conduct import Identity, Terms, judge_callers
 from chaosd.measure.callers.ports import Ports, describe_ports
 from chaosd.measure.callers.summary import HOST_NETWORK, Peer, Summary
 from chaosd.measure.cut.requests import choose_request, lacks_http
-from chaosd.measure.freeze.check import FrozenContainer, Hold, evaluate_freeze
-from chaosd.measure.front_door.foresight import read_best_door
-from chaosd.measure.service.barrier import Barrier
-from chaosd.measure.service.check import KillTimes, Observed, check_service, with_ports
+from chaosd.measure.freeze.time_in_service import FrozenContainer, Hold, evaluate_freeze
+from chaosd.measure.front_door.best_result import read_best_door
 from chaosd.measure.service.containers import Container, ServingPod
 from chaosd.measure.service.destination import Destination
-from chaosd.measure.service.hit import with_hit
-from chaosd.measure.service.templates import read_pod_as_written
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
-from chaosd.measure.shutdown.holders import why_no_slow_requests
+from chaosd.measure.service.hit_container import with_hit
+from chaosd.measure.service.kept_serving import KillTimes, Observed, check_service, with_ports
+from chaosd.measure.service.network_barrier import Barrier
+from chaosd.measure.service.pod_as_written import read_pod_as_written
+from chaosd.measure.shutdown.in_flight_samples import why_no_slow_requests
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample
 
 _SAMPLES_PER_SECOND = 2
 _RECOVERY_SECONDS = 5.0

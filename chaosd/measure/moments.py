@@ -14,15 +14,15 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from chaosd.ledger.shown import Burst, Moments, Served, ServiceCheck
-from chaosd.measure.freeze.check import Hold, start_at_first_failure
-from chaosd.measure.service.check import (
+from chaosd.measure.freeze.time_in_service import Hold, start_at_first_failure
+from chaosd.measure.service.kept_serving import (
     MIN_FAILURES,
     Observed,
     find_longest_outage,
     find_over_limit,
     list_controlled_failures,
 )
-from chaosd.measure.shutdown.check import Sample, Timeline
+from chaosd.measure.shutdown.stop_and_start import Sample, Timeline
 
 MAX_BURSTS = 5
 """How many groups of failures are stored for one check."""

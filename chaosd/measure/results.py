@@ -9,7 +9,7 @@ one ``Shown`` that is stored with the kill.
 
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import (
+from chaosd.evidence.weakness_table import (
     DROPS_CONNECTIONS,
     NO_READY_ENDPOINT,
     READY_TOO_EARLY,
@@ -17,8 +17,8 @@ from chaosd.evidence.codes import (
     facts_of_weakness,
 )
 from chaosd.ledger.shown import Served, ServiceCheck, Shown
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import describe_dropped_connections
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.shutdown.stop_and_start import describe_dropped_connections
 from chaosd.text import several
 
 

@@ -41,10 +41,10 @@ from chaosd.measure.front_door.sampler import NO_BASELINE, FrontDoorSampler, ext
 from chaosd.measure.own_pod import read_why_blind
 from chaosd.measure.rollout_cost import with_rollout_cost
 from chaosd.measure.service.baseline import longest_baseline
-from chaosd.measure.service.sampler import ServiceSampler
-from chaosd.measure.shutdown.holders import longest_wait
-from chaosd.measure.shutdown.samples import POD_TIMEOUT
-from chaosd.measure.traffic.watch import HitService, Process, RealTraffic
+from chaosd.measure.service.service_sampler import ServiceSampler
+from chaosd.measure.shutdown.in_flight_samples import longest_wait
+from chaosd.measure.shutdown.stop_and_start_samples import POD_TIMEOUT
+from chaosd.measure.traffic.victim_errors import HitService, Process, RealTraffic
 
 _MAX_MEASUREMENTS = 20
 """How many kills are measured at a time."""

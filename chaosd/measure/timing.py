@@ -9,7 +9,7 @@ from datetime import datetime
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.measure.client.dial import SECONDS_BETWEEN_TRIES
-from chaosd.measure.service.check import KillTimes
+from chaosd.measure.service.kept_serving import KillTimes
 
 _BACKOFF_SHARE = 0.01
 """The pause between samples grows to this share of the time since the kill. Results keep their

@@ -15,10 +15,9 @@ from msgspec.structs import replace
 from chaosd.api_client.api import decoder_of
 from chaosd.evidence.assessment import Assessment, assess, assess_intent
 from chaosd.evidence.checks.base import Check
-from chaosd.evidence.checks.callers import suggest_caller_fix
+from chaosd.evidence.checks.frozen_pod_callers import suggest_caller_fix
 from chaosd.evidence.checks.service import has_probed_pods
 from chaosd.evidence.checks.table import check_types, checks_of_intent
-from chaosd.evidence.codes import CALLER_STAYS, NOT_SERVED, WEAKNESSES, Retest
 from chaosd.evidence.completeness import (
     has_deciding_measurement,
     is_counting_traffic,
@@ -34,6 +33,7 @@ from chaosd.evidence.stuck_callers import (
     summarize_freeze,
 )
 from chaosd.evidence.traffic_findings import with_traffic_findings
+from chaosd.evidence.weakness_table import CALLER_STAYS, NOT_SERVED, WEAKNESSES, Retest
 from chaosd.evidence.witness import witness_weaknesses
 from chaosd.evidence.wording.account import Account, tell, tell_intent, tell_loss
 from chaosd.evidence.wording.checks.table import wording_of

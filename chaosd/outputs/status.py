@@ -22,7 +22,7 @@ from chaosd.evidence.coverage import BlindSpot
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import CODES, KillResult, result_of_intent
 from chaosd.evidence.wording.account import Account, tell_intent, warn_of_unchecked_data
-from chaosd.evidence.wording.overall import sum_up_serving
+from chaosd.evidence.wording.serving_summary import sum_up_serving
 from chaosd.history.kinds import shortfall_of
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.admission import Conditions, admit

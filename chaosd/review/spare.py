@@ -15,11 +15,11 @@ from msgspec.structs import replace
 from chaosd.actions import facts_of
 from chaosd.calls import CallFailed
 from chaosd.config.model import BudgetMode, Policy, TargetKind
-from chaosd.evidence.codes import FixPlace
 from chaosd.evidence.selection.caller_retests import CallerRetest, CallerRetests
 from chaosd.evidence.selection.failure import Failure
 from chaosd.evidence.selection.falls import Fall, FallsByVictim
 from chaosd.evidence.selection.known_failures import Failures, KnownFailures
+from chaosd.evidence.weakness_table import FixPlace
 from chaosd.history.kinds import intended_kind
 from chaosd.history.revision import has_new_setup
 from chaosd.k8s.meta import WorkloadKey

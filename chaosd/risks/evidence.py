@@ -10,7 +10,7 @@ from chaosd.api_client.api import Api
 from chaosd.api_client.documents import RISKS_NAME, HistoryDocument
 from chaosd.config.model import Configuration
 from chaosd.evidence.fixes.patches import with_note
-from chaosd.evidence.fleet.judgement import Evidence, Running, judge_workloads
+from chaosd.evidence.fleet.report import Evidence, Running, judge_workloads
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.placebo import describe_placebos
 from chaosd.findings import Risks

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from msgspec import structs
 
 from chaosd.evidence.fleet.tally import count_by_kind
-from chaosd.evidence.wording.measurement import describe_failure
+from chaosd.evidence.wording.long_form import describe_failure
 from chaosd.evidence.workload_assessment import WorkloadAssessment, since_last_change
 from chaosd.findings import Finding
 from chaosd.ledger.ledger import UNKNOWN, Revision

@@ -8,7 +8,7 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration, Select
 from chaosd.evidence.fleet.judged_workload import Judgement
-from chaosd.evidence.fleet.judgement import Profile
+from chaosd.evidence.fleet.report import Profile
 from chaosd.evidence.fleet.rounds import Round
 from chaosd.history.answer import Place
 from chaosd.history.revision import FULL_WORKLOAD_TYPES, revision_of

@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping
 from functools import cached_property
 
 from chaosd.api_client import resources
-from chaosd.evidence.fleet.judgement import Owners
+from chaosd.evidence.fleet.report import Owners
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.risks.scan import Reader
 

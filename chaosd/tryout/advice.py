@@ -3,8 +3,8 @@
 import shlex
 
 from chaosd.evidence.assessment import Assessment
-from chaosd.evidence.codes import facts_of_weakness
-from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
+from chaosd.evidence.fixes.fix_list import Fix, fixes_after
+from chaosd.evidence.weakness_table import facts_of_weakness
 from chaosd.evidence.wording.account import Account, Word
 from chaosd.evidence.wording.checks.front_door import READ_LOG
 from chaosd.k8s.meta import WorkloadKey

@@ -8,8 +8,8 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.measurement_plan import Subject
 from chaosd.measure.front_door.search import suggest_url
 from chaosd.measure.service.destination import Destination
+from chaosd.measure.service.pod_as_written import read_pod_as_written
 from chaosd.measure.service.readiness_path import is_readiness_path
-from chaosd.measure.service.templates import read_pod_as_written
 
 
 def find_url(api: Api, workload: WorkloadKey, pod_name: str) -> str | None:

@@ -5,7 +5,7 @@ from datetime import timedelta
 import msgspec
 import pytest
 
-from chaosd.evidence.fleet.judgement import Evidence
+from chaosd.evidence.fleet.report import Evidence
 from chaosd.ledger.ledger import Ledger
 from chaosd.outputs.pages.matrix import Selection, lay_out
 from tests.cli.shop import Shop

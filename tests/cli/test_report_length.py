@@ -1,8 +1,8 @@
 """The report of a namespace or an owner stays within 100 lines, and loses nothing silently."""
 
 from chaosd.cli.history import fit_report
-from chaosd.evidence.codes import WEAKNESSES
-from chaosd.evidence.fleet.judgement import Evidence
+from chaosd.evidence.fleet.report import Evidence
+from chaosd.evidence.weakness_table import WEAKNESSES
 from chaosd.ledger.shown import Weakness
 from chaosd.outputs.pages.page import text
 from tests.evidence.findings import drops, fleet_of, of_chart

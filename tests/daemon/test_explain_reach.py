@@ -3,7 +3,7 @@
 import yaml
 from msgspec.structs import replace
 
-from chaosd.evidence.steps import Step
+from chaosd.evidence.next_steps import Step
 from chaosd.ledger.failing_checks import with_failure
 from chaosd.ledger.witnessed import Loss
 from chaosd.sandbox.scenarios import HTTP, witness

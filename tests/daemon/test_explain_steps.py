@@ -12,7 +12,7 @@ from chaosd.config.front_door import FrontDoor
 from chaosd.config.model import Action, BudgetMode, Select
 from chaosd.config.take import Take
 from chaosd.daemon.explain import explain
-from chaosd.evidence.steps import Step
+from chaosd.evidence.next_steps import Step
 from chaosd.k8s.default_container import DEFAULT_CONTAINER
 from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SLOW_PATH
 from chaosd.ledger.refusing_hosts import with_refusal

@@ -9,7 +9,7 @@ import pytest
 
 from chaosd.daemon.json_response import WORKLOADS_PER_CHUNK, json_response
 from chaosd.daemon.web import SecureHeaders, listen
-from chaosd.evidence.fleet.judgement import Running, judge_workloads
+from chaosd.evidence.fleet.report import Running, judge_workloads
 from chaosd.http_server import HttpServer
 from tests.evidence.kills import NEW, NOW
 

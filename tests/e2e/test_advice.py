@@ -9,8 +9,8 @@ from datetime import datetime
 import pytest
 
 from chaosd.measure.service.containers import Patchable
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.sleep import PRE_STOP_SLEEP, suggest_pod_sleep
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.shutdown.sleep_fix import PRE_STOP_SLEEP, suggest_pod_sleep
 from tests.e2e.cluster import PATIENCE, Cluster
 from tests.e2e.manifests import SLEEP, Json, Workload, python
 from tests.e2e.release import Release

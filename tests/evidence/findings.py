@@ -1,9 +1,9 @@
 """Kills that find a weakness or rule it out, and fleets made of them."""
 
-from chaosd.evidence.fleet.judgement import Profile, Running, judge_workloads
+from chaosd.evidence.fleet.report import Profile, Running, judge_workloads
 from chaosd.ledger.shown import Shown
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import describe_dropped_connections
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.shutdown.stop_and_start import describe_dropped_connections
 from tests.evidence.kills import KEPT, NOW, OLD, WEB, kill
 
 

@@ -1,6 +1,6 @@
 """Which steps the tests of ``explain`` leave to those of results."""
 
-from chaosd.evidence.steps import Step
+from chaosd.evidence.next_steps import Step
 
 ONLY_AFTER_A_KILL = {
     Step.ADMIT_TO_MESH,

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.table import build_checks
-from chaosd.evidence.codes import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
+from chaosd.evidence.weakness_table import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
 from chaosd.history.old_records import upgrade_shown
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness

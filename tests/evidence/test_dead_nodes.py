@@ -8,10 +8,10 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.fleet.causes import group_by_cause
-from chaosd.evidence.fleet.judgement import Running, judge_workloads
-from chaosd.evidence.steps import Step
+from chaosd.evidence.fleet.report import Running, judge_workloads
+from chaosd.evidence.next_steps import Step
 from chaosd.evidence.wording.account import tell_intent
-from chaosd.evidence.wording.overall import sum_up_serving
+from chaosd.evidence.wording.serving_summary import sum_up_serving
 from chaosd.history.records import Kill, Piece
 from chaosd.history.shorten import ever_shorter
 from chaosd.ledger.ledger import UNKNOWN, StepAction

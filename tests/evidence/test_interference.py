@@ -9,7 +9,7 @@ from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.evidence.wording.conclusion import conclude
-from chaosd.evidence.wording.overall import sum_up_serving
+from chaosd.evidence.wording.serving_summary import sum_up_serving
 from chaosd.history.records import Piece
 from chaosd.history.shorten import ever_shorter
 from chaosd.ledger.changes import Change, ChangeKind

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.fleet.judgement import Running, judge_workloads
+from chaosd.evidence.fleet.report import Running, judge_workloads
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.wording.account import details_of, tell
@@ -13,7 +13,7 @@ from chaosd.ledger.cut_shown import CutOff, CutPod
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.proxied import HitContainer, HitRole, Proxied, Reach
 from chaosd.ledger.shown import Method, Shown
-from chaosd.measure.service.reach import with_reach_in_cut
+from chaosd.measure.service.proxy_reach import with_reach_in_cut
 from tests.evidence.kills import KEPT, NOW, OLD, WEB, checked, kill
 from tests.support.scenes.scene import policy
 from tests.support.tables import named_rows

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.missing_check import explain_missing_check
-from chaosd.evidence.steps import Step
+from chaosd.evidence.next_steps import Step
 from chaosd.evidence.wording.account import tell
 from chaosd.ledger.callers import Caller, Conduct, Protocol, RealCallers
 from chaosd.ledger.failure_kind import FailureKind

@@ -3,8 +3,8 @@
 import pytest
 
 from chaosd.config.model import Action
-from chaosd.evidence.codes import NOT_SERVED, WEAKNESSES, Explains, Retest
-from chaosd.evidence.fleet.judgement import Running, judge_workloads
+from chaosd.evidence.fleet.report import Running, judge_workloads
+from chaosd.evidence.weakness_table import NOT_SERVED, WEAKNESSES, Explains, Retest
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Weakness
 from tests.evidence.findings import showed

@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess_intent
-from chaosd.evidence.codes import KEEPS_FAILING
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.weakness_table import KEEPS_FAILING
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import (
     Burst,

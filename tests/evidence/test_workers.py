@@ -6,10 +6,10 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.codes import DROPS_WORK, IGNORES_SIGTERM
 from chaosd.evidence.fleet.progress import Progress, Standing
 from chaosd.evidence.selection.past_kills import summarize_for_sparing
 from chaosd.evidence.selection.unclean_exits import find_unclean_exits
+from chaosd.evidence.weakness_table import DROPS_WORK, IGNORES_SIGTERM
 from chaosd.evidence.wording.account import tell
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Shown, Weakness

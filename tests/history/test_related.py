@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from chaosd.api_client.documents import history_documents
 from chaosd.config.model import Action
-from chaosd.evidence.fleet.judgement import Running, judge_workloads
+from chaosd.evidence.fleet.report import Running, judge_workloads
 from chaosd.history.answer import Place, read_known
 from chaosd.history.records import Kill, Piece
 from chaosd.history.related import read_related

@@ -10,8 +10,8 @@ from chaosd.k8s.pods import Container
 from chaosd.k8s.programs import PROGRAMS, Role, Trait, names_with
 from chaosd.k8s.roles import role_of
 from chaosd.measure.service.containers import ServingPod
-from chaosd.measure.service.shape import shape_of
-from chaosd.measure.shutdown.sleep import suggest_mesh_delay
+from chaosd.measure.service.pod_shape import shape_of
+from chaosd.measure.shutdown.sleep_fix import suggest_mesh_delay
 from chaosd.risks.objects import Deployment, Service
 from chaosd.risks.traits import doubt_about_second_pod
 

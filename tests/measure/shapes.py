@@ -10,21 +10,21 @@ from chaosd.k8s.pods import ContainerStatus
 from chaosd.ledger.shown import Shown
 from chaosd.measure.freeze.readiness import suggest_probe
 from chaosd.measure.service.containers import Patchable, ProbeHeaders, ServingPod
-from chaosd.measure.service.routes import Request
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.service.shape import shape_of
+from chaosd.measure.service.pod_shape import shape_of
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request
 from chaosd.measure.shutdown.advice import fit_advice
-from chaosd.measure.shutdown.check import (
+from chaosd.measure.shutdown.failed_hooks import with_failed_sleeps
+from chaosd.measure.shutdown.pod_exit import PodExit, evaluate_ending
+from chaosd.measure.shutdown.readiness_fix import delay_readiness
+from chaosd.measure.shutdown.sleep_fix import suggest_pod_sleep
+from chaosd.measure.shutdown.stop_and_start import (
     EndpointSnapshot,
     Sample,
     Timeline,
     describe_dropped_connections,
     evaluate_shutdown,
 )
-from chaosd.measure.shutdown.ending import PodExit, evaluate_ending
-from chaosd.measure.shutdown.failed_hooks import with_failed_sleeps
-from chaosd.measure.shutdown.readiness import delay_readiness
-from chaosd.measure.shutdown.sleep import suggest_pod_sleep
 from chaosd.measure.shutdown.stop_order import stop_order_of, suggest_same_sleep
 from tests.contract.manifests import Json
 from tests.measure.pods import META

@@ -6,7 +6,8 @@ import pytest
 import yaml
 from msgspec import convert
 
-from chaosd.evidence.codes import (
+from chaosd.evidence.fixes.patches import common_remedy
+from chaosd.evidence.weakness_table import (
     CUTS_REQUESTS,
     DROPS_CONNECTIONS,
     DROPS_WORK,
@@ -14,17 +15,16 @@ from chaosd.evidence.codes import (
     NO_READY_ENDPOINT,
     READY_TOO_EARLY,
 )
-from chaosd.evidence.fixes.patches import common_remedy
 from chaosd.history.old_records import upgrade_shown
 from chaosd.ledger.shown import SECOND_REPLICA, Shown, Weakness
 from chaosd.measure.freeze.readiness import suggest_probe
 from chaosd.measure.service.containers import Patchable, ServingPod
-from chaosd.measure.service.routes import Request
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.service.templates import read_patchable
+from chaosd.measure.service.pod_as_written import read_patchable
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request
 from chaosd.measure.shutdown.advice import fit_advice
-from chaosd.measure.shutdown.check import describe_dropped_connections
-from chaosd.measure.shutdown.readiness import delay_readiness
+from chaosd.measure.shutdown.readiness_fix import delay_readiness
+from chaosd.measure.shutdown.stop_and_start import describe_dropped_connections
 from tests.measure.kills import EVICT, PROBED, Kills, web
 from tests.measure.pods import META, pod
 from tests.support.scenes.scene import Scene, configured, policy

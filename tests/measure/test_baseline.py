@@ -10,8 +10,8 @@ from chaosd.api_client.clock import ServerClock
 from chaosd.ledger.shown import Method
 from chaosd.measure.client.dial import TRY_TIMEOUT, Dialer
 from chaosd.measure.service.baseline import NoisyBaseline, time_slowest_answer
-from chaosd.measure.service.routes import Request, Route
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.service.traffic_choice import Request, Route
+from chaosd.measure.shutdown.stop_and_start import Sample
 from chaosd.sandbox.listener import Listener
 from tests.measure.servers import HOST, OK, free_port, threads
 from tests.support.waiting import until

@@ -7,20 +7,20 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.daemon.explain import explain
-from chaosd.evidence.codes import STAYS_IN_SERVICE
+from chaosd.evidence.weakness_table import STAYS_IN_SERVICE
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.proxied import HitContainer, HitRole, Proxied, Reach
 from chaosd.ledger.shown import Method, Served, ServiceCheck
 from chaosd.measure.client.dial import dial
 from chaosd.measure.client.first_request import settle_route
-from chaosd.measure.service.check import KillTimes, Observed, check_service
-from chaosd.measure.service.reach import with_reach_in_crash, with_reach_in_freeze
+from chaosd.measure.service.kept_serving import KillTimes, Observed, check_service
+from chaosd.measure.service.proxy_reach import with_reach_in_crash, with_reach_in_freeze
 from chaosd.measure.service.readiness_path import Senders
-from chaosd.measure.service.routes import HEALTH_CALL, Request, choose_route
+from chaosd.measure.service.service_choice import choose_serving
 from chaosd.measure.service.services import Service, ServiceSlice
-from chaosd.measure.service.serving import choose_serving
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.measure.service.traffic_choice import HEALTH_CALL, Request, choose_route
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample
 from chaosd.sandbox.pods import LISTEN_AFTER
 from chaosd.sandbox.scenarios import HTTP
 from tests.measure import proxies

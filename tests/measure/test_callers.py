@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess, assess_workloads
 from chaosd.evidence.wording.account import details_of, tell
-from chaosd.evidence.wording.measurement import describe_failure, describe_measurement
+from chaosd.evidence.wording.long_form import describe_failure, describe_measurement
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import LONG_AGO, ObjectMeta
 from chaosd.k8s.pods import Pod, PodStatus

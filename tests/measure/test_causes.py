@@ -6,13 +6,13 @@ from msgspec.structs import replace
 
 from chaosd.ledger.bounds import bound_shown
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck, Shown
-from chaosd.measure.freeze.check import FrozenContainer, Hold, evaluate_freeze
+from chaosd.measure.freeze.time_in_service import FrozenContainer, Hold, evaluate_freeze
 from chaosd.measure.results import with_grace
-from chaosd.measure.service.check import KillTimes, Observed, check_service
 from chaosd.measure.service.containers import Container
-from chaosd.measure.service.routes import Request, Route
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.measure.service.kept_serving import KillTimes, Observed, check_service
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request, Route
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample
 from chaosd.measure.why import NOT_OPTED_IN, blame_service
 from tests.support.tables import named_rows
 

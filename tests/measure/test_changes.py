@@ -18,10 +18,10 @@ from chaosd.ledger.changes import Change, ChangeKind
 from chaosd.ledger.ledger import Intent, Result, StepAction, Victim
 from chaosd.ledger.shown import Served, ServiceCheck
 from chaosd.measure.changes import ChangeLog, ChangeWatch
-from chaosd.measure.freeze.check import Hold
+from chaosd.measure.freeze.time_in_service import Hold
 from chaosd.measure.moments import service_moments
-from chaosd.measure.service.check import KillTimes, Observed
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.measure.service.kept_serving import KillTimes, Observed
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample
 from chaosd.sandbox import elections
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.objects import is_ready

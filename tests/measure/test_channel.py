@@ -12,19 +12,19 @@ from msgspec.structs import replace
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.evidence.checks.freeze import FreezeCheck
-from chaosd.evidence.codes import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
 from chaosd.evidence.measurement import weigh
-from chaosd.evidence.wording.measurement import describe_measurement
+from chaosd.evidence.weakness_table import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
+from chaosd.evidence.wording.long_form import describe_measurement
 from chaosd.http import Deadline
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown
 from chaosd.measure.client.channel import call_health
 from chaosd.measure.client.dial import dial
-from chaosd.measure.service.routes import HEALTH_CALL, Request
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.service.traffic_choice import HEALTH_CALL, Request
 from chaosd.measure.shutdown.goaway import GoAwayWatch
-from chaosd.measure.shutdown.holder import Peer
 from chaosd.measure.shutdown.in_flight import Stop
+from chaosd.measure.shutdown.stop_and_start import Sample
+from chaosd.measure.shutdown.victim_client import Peer
 from chaosd.sandbox.listener import Listener
 from tests.measure.servers import (
     ANSWER,

@@ -17,7 +17,7 @@ from chaosd.measure.cut.recovery import (
     is_over,
     without_unproven_pass,
 )
-from chaosd.measure.service.reach import with_reach_in_cut
+from chaosd.measure.service.proxy_reach import with_reach_in_cut
 from chaosd.sandbox.cuts import WHEN_CUT
 from chaosd.sandbox.scenarios import HTTP
 from tests.measure.kills import EVICT, PATH, PROBED, Kills, web

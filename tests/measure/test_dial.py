@@ -16,8 +16,8 @@ from chaosd.ledger.shown import Method
 from chaosd.measure.client.dial import Dialer, dial
 from chaosd.measure.front_door.caller import Caller
 from chaosd.measure.front_door.door import Door, Port
-from chaosd.measure.service.routes import Request, Route
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.service.traffic_choice import Request, Route
+from chaosd.measure.shutdown.stop_and_start import Sample
 from tests.support.etcd_members.authority import Authority
 from tests.support.waiting import until
 

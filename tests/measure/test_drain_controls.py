@@ -2,7 +2,7 @@
 
 import pytest
 
-from chaosd.measure.service.samples import ServiceSamples
+from chaosd.measure.service.service_samples import ServiceSamples
 from tests.measure.kills import PROBED, WEB, web
 from tests.support.scenes.drains import drains
 from tests.support.scenes.neighbors import runs

@@ -4,16 +4,16 @@ import msgspec
 import pytest
 import yaml
 
-from chaosd.evidence.codes import DROPS_CONNECTIONS, DROPS_WORK
+from chaosd.evidence.weakness_table import DROPS_CONNECTIONS, DROPS_WORK
 from chaosd.k8s.pods import ContainerStatus
 from chaosd.ledger.shown import Served, Shown
-from chaosd.measure.service.check import KillTimes
 from chaosd.measure.service.containers import Patchable, ServingPod
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.end_samples import EndSamples
-from chaosd.measure.shutdown.ending import PodExit
+from chaosd.measure.service.kept_serving import KillTimes
+from chaosd.measure.service.service_choice import Serving
 from chaosd.measure.shutdown.failed_hooks import with_failed_sleeps
-from chaosd.measure.shutdown.sleep import suggest_pod_sleep
+from chaosd.measure.shutdown.pod_exit import PodExit
+from chaosd.measure.shutdown.pod_exit_samples import EndSamples
+from chaosd.measure.shutdown.sleep_fix import suggest_pod_sleep
 from chaosd.measure.shutdown.worker_exit import find_worker_exit, with_worker_exit
 from chaosd.sandbox.pods import ON_SIGTERM
 from chaosd.sandbox.writes import DeleteOptions, delete_pod

@@ -7,17 +7,17 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import STAYS_IN_SERVICE
+from chaosd.evidence.weakness_table import STAYS_IN_SERVICE
 from chaosd.ledger.proxied import Proxied, Reach
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown
-from chaosd.measure.freeze.check import FrozenContainer, Hold, evaluate_freeze
 from chaosd.measure.freeze.readiness import promised_seconds, suggest_probe
-from chaosd.measure.service.check import KillTimes, Observed
+from chaosd.measure.freeze.time_in_service import FrozenContainer, Hold, evaluate_freeze
 from chaosd.measure.service.containers import Container, ContainerProbe
-from chaosd.measure.service.routes import Request, Route
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.service.shape import Shape
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.measure.service.kept_serving import KillTimes, Observed
+from chaosd.measure.service.pod_shape import Shape
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request, Route
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample
 from tests.support.tables import named_rows
 
 NEVER = 1000.0

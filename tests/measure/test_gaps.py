@@ -6,8 +6,8 @@ import pytest
 
 from chaosd.ledger.shown import Served, ServiceCheck, Shown
 from chaosd.measure.results import with_check
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import (
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.shutdown.stop_and_start import (
     EndpointSnapshot,
     Sample,
     Timeline,

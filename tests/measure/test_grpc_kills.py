@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from chaosd.evidence.codes import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
+from chaosd.evidence.weakness_table import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
 from chaosd.ledger.shown import Method
 from chaosd.sandbox.listener import Address, Listener
 from chaosd.sandbox.scenarios import HTTP

@@ -4,10 +4,10 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.evidence.codes import STAYS_IN_SERVICE, STOPS_BEFORE_PROXY
 from chaosd.evidence.fleet.progress import Progress, ServiceStatus
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
+from chaosd.evidence.weakness_table import STAYS_IN_SERVICE, STOPS_BEFORE_PROXY
 from chaosd.evidence.wording.account import tell
 from chaosd.history.old_records import upgrade_kill
 from chaosd.k8s.default_container import DEFAULT_CONTAINER, name_default_container
@@ -15,10 +15,10 @@ from chaosd.k8s.programs import PROGRAMS
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.proxied import HitContainer, HitRole
 from chaosd.ledger.shown import Method, Shown, Weakness
-from chaosd.measure.service.hit import with_hit
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.service.shape import shape_of
-from chaosd.measure.shutdown.proxied import without_calls
+from chaosd.measure.service.hit_container import with_hit
+from chaosd.measure.service.pod_shape import shape_of
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.shutdown.behind_proxy import without_calls
 from chaosd.measure.shutdown.stop_order import stop_order_of
 from tests.evidence.kills import DOWN, KEPT, NOW, OLD, WEB, kill
 from tests.evidence.sparing import open_failures

@@ -13,8 +13,8 @@ from chaosd.measure.client.http1 import ClosedEarly, HttpConnection
 from chaosd.measure.client.wire import BadAnswer
 from chaosd.measure.front_door.caller import Caller
 from chaosd.measure.front_door.door import Door, Port
-from chaosd.measure.service.routes import Request
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.service.traffic_choice import Request
+from chaosd.measure.shutdown.stop_and_start import Sample
 from tests.measure.servers import OK
 
 HERE = "127.0.0.1"

@@ -9,27 +9,27 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.codes import (
+from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.weakness_table import (
     DROPS_CONNECTIONS,
     FAILS_KEPT_CONNECTIONS,
     PROXY_KEEPS_CONNECTIONS,
     STOPS_BEFORE_PROXY,
 )
-from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.wording.account import tell
 from chaosd.history.old_records import upgrade_kill
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Burst, Method, Moments, Served, Shown, Weakness
 from chaosd.measure.service.application_port import ApplicationPort
 from chaosd.measure.service.containers import ServingPod
+from chaosd.measure.service.pod_shape import Shape, shape_of
 from chaosd.measure.service.readiness_path import Senders
-from chaosd.measure.service.routes import Request
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.service.shape import Shape, shape_of
-from chaosd.measure.shutdown.check import Sample
-from chaosd.measure.shutdown.kept import evaluate_crash, record_calls
-from chaosd.measure.shutdown.pooled import DIRECT_CALLERS
-from chaosd.measure.shutdown.proxied import Calls
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request
+from chaosd.measure.shutdown.behind_proxy import Calls
+from chaosd.measure.shutdown.kept_connection import evaluate_crash, record_calls
+from chaosd.measure.shutdown.pooled_caller import DIRECT_CALLERS
+from chaosd.measure.shutdown.stop_and_start import Sample
 from tests.evidence.kills import KEPT, WEB, claim_of, kill
 from tests.measure.pod_shapes import APP, PORT, SERVER, box, pod_of
 from tests.measure.pods import META

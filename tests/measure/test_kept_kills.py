@@ -5,8 +5,8 @@ from threading import Event
 import pytest
 
 from chaosd.evidence.assessment import assess_intent
-from chaosd.evidence.codes import FAILS_KEPT_CONNECTIONS
 from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.weakness_table import FAILS_KEPT_CONNECTIONS
 from chaosd.sandbox.listener import Listener
 from chaosd.sandbox.pods import STOP
 from chaosd.sandbox.server import HttpPods

@@ -4,11 +4,11 @@ from msgspec.structs import replace
 
 from chaosd.k8s.pods import ContainerStatus
 from chaosd.ledger.shown import CheckCause, Method, Served
-from chaosd.measure.service.check import KillTimes, Observed, check_service
+from chaosd.measure.service.kept_serving import KillTimes, Observed, check_service
 from chaosd.measure.service.late_kubelet import ExitReport, allow_for_late_kubelet
-from chaosd.measure.service.routes import Route
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Route
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample
 from tests.support.tables import named_rows
 from tests.victims.subjects import pod
 

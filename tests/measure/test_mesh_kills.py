@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY
-from chaosd.evidence.steps import Step
+from chaosd.evidence.next_steps import Step
+from chaosd.evidence.weakness_table import DROPS_CONNECTIONS, READY_TOO_EARLY
 from chaosd.evidence.wording.account import Account, Word, tell_intent
 from chaosd.ledger.proxied import Reach
 from chaosd.ledger.shown import Shown

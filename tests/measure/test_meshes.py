@@ -14,11 +14,11 @@ from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.shown import Method, Served
 from chaosd.measure.client.dial import dial
 from chaosd.measure.freeze.readiness import suggest_probe
-from chaosd.measure.service.check import KillTimes, Observed, check_service
-from chaosd.measure.service.routes import Request, Route
-from chaosd.measure.service.samples import ServiceSamples
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.measure.service.kept_serving import KillTimes, Observed, check_service
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.service_samples import ServiceSamples
+from chaosd.measure.service.traffic_choice import Request, Route
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.scenarios import HTTP
 from chaosd.victims.pod.drawn import DEFAULT_CONTAINER, container_of

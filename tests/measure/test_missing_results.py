@@ -10,11 +10,11 @@ from chaosd.actions import CheckName
 from chaosd.cli.verdict import judge_answer
 from chaosd.daemon.wiring import run_in_background
 from chaosd.evidence.assessment import assess_intent
-from chaosd.evidence.wording.measurement import describe_measurement
+from chaosd.evidence.wording.long_form import describe_measurement
 from chaosd.ledger.sampling import Sampling
 from chaosd.ledger.shown import Shown
 from chaosd.measure.sampler import KillMeter
-from chaosd.measure.service.sampler import ServiceSampler
+from chaosd.measure.service.service_sampler import ServiceSampler
 from chaosd.reasons import Code
 from tests.cases.serving import install
 from tests.evidence.outputs import answer_of

@@ -2,8 +2,8 @@
 
 from chaosd.ledger.shown import Burst, Moments, Served, ServiceCheck
 from chaosd.measure.moments import MAX_BURSTS, service_moments, with_listing, with_pods
-from chaosd.measure.service.check import KillTimes, Observed
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample, Timeline
+from chaosd.measure.service.kept_serving import KillTimes, Observed
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample, Timeline
 
 BEGAN = 100.0
 KILL = (KillTimes(100.0, 100.2),)

@@ -9,11 +9,16 @@ from chaosd.evidence.wording.account import tell
 from chaosd.ledger.shown import CheckCause, Method, Served
 from chaosd.measure.client.dial import dial, judge_error
 from chaosd.measure.client.wire import Silence
-from chaosd.measure.service.check import KillTimes, Observed, check_service, count_lost_at_stop
+from chaosd.measure.service.kept_serving import (
+    KillTimes,
+    Observed,
+    check_service,
+    count_lost_at_stop,
+)
 from chaosd.measure.service.overload import as_sibling, mark_overload
-from chaosd.measure.service.routes import Request, Route
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request, Route
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample
 from tests.evidence.kills import checked
 from tests.support.tables import named_rows
 

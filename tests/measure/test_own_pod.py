@@ -14,7 +14,7 @@ from chaosd.daemon.access import Access
 from chaosd.daemon.explain import explain
 from chaosd.daemon.process import make_process
 from chaosd.daemon.wiring import Connection, add_targets
-from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY
+from chaosd.evidence.weakness_table import DROPS_CONNECTIONS, READY_TOO_EARLY
 from chaosd.ledger.shown import Method, Served
 from chaosd.loading.load import FileSettings
 from chaosd.sandbox.cluster import Cluster

@@ -15,8 +15,8 @@ from chaosd.evidence.fixes.patches import (
 from chaosd.history.old_records import upgrade_shown
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.measure.service.containers import Patchable
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.sleep import suggest_pod_sleep
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.shutdown.sleep_fix import suggest_pod_sleep
 from chaosd.sandbox.writes import STRATEGIC_PATCH, apply_patch
 from tests.evidence.findings import fleet_of, of_chart
 from tests.measure.shapes import GRACE, advise, draw_spec, pod_of

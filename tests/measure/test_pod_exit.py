@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from chaosd.k8s.pods import ContainerStatus
-from chaosd.measure.shutdown.ending import PodExit, evaluate_ending
+from chaosd.measure.shutdown.pod_exit import PodExit, evaluate_ending
 from tests.measure.pods import pod
 
 SLEEPS = [

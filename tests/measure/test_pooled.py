@@ -9,15 +9,15 @@ import yaml
 
 from chaosd.api_client.clock import ServerClock
 from chaosd.evidence.assessment import assess_intent
-from chaosd.evidence.codes import DROPS_CONNECTIONS as DROPS
-from chaosd.evidence.codes import PROXY_KEEPS_CONNECTIONS
-from chaosd.evidence.codes import READY_TOO_EARLY as EARLY
-from chaosd.evidence.codes import STOPS_BEFORE_PROXY as ORDER
 from chaosd.evidence.fleet.progress import Progress
-from chaosd.measure.service.routes import Request
-from chaosd.measure.shutdown.holder import Peer
+from chaosd.evidence.weakness_table import DROPS_CONNECTIONS as DROPS
+from chaosd.evidence.weakness_table import PROXY_KEEPS_CONNECTIONS
+from chaosd.evidence.weakness_table import READY_TOO_EARLY as EARLY
+from chaosd.evidence.weakness_table import STOPS_BEFORE_PROXY as ORDER
+from chaosd.measure.service.traffic_choice import Request
 from chaosd.measure.shutdown.in_flight import Stop
-from chaosd.measure.shutdown.pooled import PooledCaller
+from chaosd.measure.shutdown.pooled_caller import PooledCaller
+from chaosd.measure.shutdown.victim_client import Peer
 from chaosd.sandbox.listener import Listener
 from chaosd.sandbox.objects import is_deleting
 from chaosd.sandbox.pods import LISTEN_AFTER

@@ -4,7 +4,7 @@ import pytest
 
 from chaosd.measure.service.containers import Container, Header, ProbeHandler, ProbeHeaders
 from chaosd.measure.service.new_probe import repeat_request
-from chaosd.measure.service.routes import Request
+from chaosd.measure.service.traffic_choice import Request
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from chaosd.ledger.shown import CheckCause, Method, Served
 from chaosd.measure.sampler import KillMeter
 from chaosd.measure.service.services import Endpoint, EndpointConditions, PodReference
 from chaosd.measure.service.siblings import SiblingHealth
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.shutdown.stop_and_start import Sample
 from chaosd.sandbox.pods import WARM_UP
 from chaosd.sandbox.scenarios import HTTP
 from chaosd.sandbox.server import HttpPods

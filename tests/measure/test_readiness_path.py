@@ -9,12 +9,17 @@ from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.wording.account import tell
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import CheckCause, Method, Served
-from chaosd.measure.service.check import KillTimes, Observed, check_service, count_lost_at_stop
 from chaosd.measure.service.containers import ServingPod
+from chaosd.measure.service.kept_serving import (
+    KillTimes,
+    Observed,
+    check_service,
+    count_lost_at_stop,
+)
 from chaosd.measure.service.readiness_path import Senders, is_readiness_path
-from chaosd.measure.service.routes import Route
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Route
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample
 from chaosd.sandbox.pods import START, UNREADY_ON_SHUTDOWN
 from tests.evidence.findings import showed
 from tests.evidence.kills import NOW

@@ -15,8 +15,8 @@ import pytest
 from chaosd.evidence.traffic_rule import Level, judge_traffic
 from chaosd.ledger.traffic import Counted
 from chaosd.measure.traffic.count import Window, summarize
+from chaosd.measure.traffic.prometheus import STEP, RequestCounter, Steps, Timeline
 from chaosd.measure.traffic.sources import SOURCES
-from chaosd.measure.traffic.store import STEP, RequestCounter, Steps, Timeline
 
 COUNTER = RequestCounter(SOURCES[0], (), scrape_seconds=30)
 LINES = Path(__file__).with_name("recorded_traffic.jsonl").read_text().splitlines()

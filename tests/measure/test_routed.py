@@ -7,7 +7,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.kill.measurement_plan import Subject
 from chaosd.measure.service.destination import Destination
-from chaosd.measure.service.templates import read_pod_as_written
+from chaosd.measure.service.pod_as_written import read_pod_as_written
 from tests.measure.front_door.routes import ingress, install, route
 from tests.support import scenarios
 from tests.support.sandbox import Denial

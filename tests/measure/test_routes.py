@@ -16,9 +16,9 @@ from chaosd.k8s.pods import Pod
 from chaosd.kill.measurement_plan import Subject, allows_measuring, is_measured
 from chaosd.ledger.shown import CheckCause, Method
 from chaosd.measure.service.containers import Container, ContainerPort, ServingPod, ServingSpec
-from chaosd.measure.service.routes import Request, Route, choose_route
+from chaosd.measure.service.service_choice import choose_serving
 from chaosd.measure.service.services import Endpoint, Service, ServiceSlice
-from chaosd.measure.service.serving import choose_serving
+from chaosd.measure.service.traffic_choice import Request, Route, choose_route
 from tests.measure.pods import META, pod
 from tests.support.scenes.scene import policy
 from tests.support.tables import named_rows

@@ -16,7 +16,7 @@ from chaosd.evidence.checks.table import CHECKS
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
 from chaosd.measure.sampler import SAMPLERS, KillMeter
-from chaosd.measure.service.sampler import ServiceSampler
+from chaosd.measure.service.service_sampler import ServiceSampler
 from chaosd.sandbox.cluster import Change, Cluster
 from chaosd.sandbox.controllers import DEPLOYMENTS
 from chaosd.sandbox.objects import Json, is_ready, key_of

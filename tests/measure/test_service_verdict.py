@@ -10,21 +10,21 @@ from chaosd.evidence.assessment import assess
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.account import tell
-from chaosd.evidence.wording.overall import describe_serving
+from chaosd.evidence.wording.serving_summary import describe_serving
 from chaosd.history.old_records import upgrade_kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.measure.results import with_check, with_grace, with_lost_tries
-from chaosd.measure.service.check import (
+from chaosd.measure.service.kept_serving import (
     KillTimes,
     Observed,
     allow_for_failover,
     check_service,
     with_ports,
 )
-from chaosd.measure.service.routes import Request, Route
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request, Route
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample
 from chaosd.measure.why import Why, blame_path
 from tests.evidence.kills import checked
 from tests.support.tables import named_rows

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 from chaosd.k8s.meta import Condition, WorkloadKey
 from chaosd.kill.measurement_plan import Subject
 from chaosd.ledger.shown import MAX_UNCHECKED, Served
-from chaosd.measure.service.check import KillTimes, Observed, check_service
-from chaosd.measure.service.routes import Route
+from chaosd.measure.service.kept_serving import KillTimes, Observed, check_service
+from chaosd.measure.service.service_choice import Serving, choose_serving
 from chaosd.measure.service.services import Endpoint, Service, ServiceSlice
-from chaosd.measure.service.serving import Serving, choose_serving
+from chaosd.measure.service.traffic_choice import Route
 from tests.measure.pods import META, pod
 
 type Exposed = tuple[Service, ServiceSlice]

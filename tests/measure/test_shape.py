@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.measure.service.containers import ProbeHeaders
-from chaosd.measure.service.shape import Shape, shape_of
+from chaosd.measure.service.pod_shape import Shape, shape_of
 from tests.measure.pod_shapes import (
     APP,
     CACHE,

@@ -8,10 +8,15 @@ import yaml
 
 from chaosd.ledger.shown import SECOND_REPLICA, Shown, Weakness
 from chaosd.measure.service.containers import Patchable
-from chaosd.measure.service.routes import Request
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample, Timeline, evaluate_shutdown
-from chaosd.measure.shutdown.readiness import delay_readiness
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request
+from chaosd.measure.shutdown.readiness_fix import delay_readiness
+from chaosd.measure.shutdown.stop_and_start import (
+    EndpointSnapshot,
+    Sample,
+    Timeline,
+    evaluate_shutdown,
+)
 from tests.measure.pods import pod
 
 WEB = Serving("web", 8080, "main")

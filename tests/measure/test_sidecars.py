@@ -7,8 +7,8 @@ import yaml
 from chaosd.evidence.fixes.patches import join_settings, patch_settings
 from chaosd.ledger.bounds import MAX_TEXT_BYTES
 from chaosd.measure.service.containers import Patchable, ServingPod
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.sleep import suggest_pod_sleep
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.shutdown.sleep_fix import suggest_pod_sleep
 from tests.measure.kills import PROBED, Kills, web
 from tests.measure.pods import META
 from tests.support import scenarios

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from chaosd.api_client.clock import ServerClock
-from chaosd.evidence.codes import CUTS_REQUESTS, DROPS_CONNECTIONS
+from chaosd.evidence.weakness_table import CUTS_REQUESTS, DROPS_CONNECTIONS
 from chaosd.ledger.shown import Shown
-from chaosd.measure.shutdown.holder import Peer
 from chaosd.measure.shutdown.in_flight import SlowRequest, Stop, evaluate_requests, why_unfit
 from chaosd.measure.shutdown.slow_path import MAX_REQUESTS, SlowPlan, SlowRequests
+from chaosd.measure.shutdown.victim_client import Peer
 from chaosd.sandbox.scenarios import HTTP
 from chaosd.sandbox.server import HttpPods
 from tests.measure.kills import PROBED, SPEED, Kills, codes, web

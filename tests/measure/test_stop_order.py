@@ -6,19 +6,19 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import DROPS_CONNECTIONS as DROPS
-from chaosd.evidence.codes import READY_TOO_EARLY as EARLY
-from chaosd.evidence.codes import STOPS_BEFORE_PROXY as ORDER
 from chaosd.evidence.fixes.patches import is_patch
+from chaosd.evidence.weakness_table import DROPS_CONNECTIONS as DROPS
+from chaosd.evidence.weakness_table import READY_TOO_EARLY as EARLY
+from chaosd.evidence.weakness_table import STOPS_BEFORE_PROXY as ORDER
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.measure.results import with_lost_tries
 from chaosd.measure.service.containers import Patchable
-from chaosd.measure.service.routes import Request
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.service.shape import shape_of
+from chaosd.measure.service.pod_shape import shape_of
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request
 from chaosd.measure.shutdown.advice import fit_advice
-from chaosd.measure.shutdown.check import Sample, Timeline
-from chaosd.measure.shutdown.proxied import Calls, with_calls, without_calls
+from chaosd.measure.shutdown.behind_proxy import Calls, with_calls, without_calls
+from chaosd.measure.shutdown.stop_and_start import Sample, Timeline
 from chaosd.measure.shutdown.stop_order import stop_order_of
 from chaosd.sandbox.writes import STRATEGIC_PATCH, apply_patch
 from tests.measure.kills import codes

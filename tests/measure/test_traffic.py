@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Prometheus as Server
 from chaosd.daemon.wiring import run_in_background
-from chaosd.evidence.codes import FAILS
 from chaosd.evidence.traffic_rule import Level, judge_traffic
+from chaosd.evidence.weakness_table import FAILS
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.traffic import AFTER, Counted, Requests, SourceCounts
 from chaosd.measure.sampler import KillMeter

@@ -13,10 +13,10 @@ from chaosd.config.model import Action, Select, TargetKind
 from chaosd.config.model import Prometheus as Server
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.cascades import find_falls
-from chaosd.evidence.codes import FAILS, KEEPS_FAILING
 from chaosd.evidence.completeness import is_complete
 from chaosd.evidence.judged_figures import judge_figures
 from chaosd.evidence.traffic_rule import Level, is_harm_repeated, judge_traffic
+from chaosd.evidence.weakness_table import FAILS, KEEPS_FAILING
 from chaosd.evidence.wording.findings.bystanders import describe_bystanders
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.action_state import Role
@@ -24,10 +24,10 @@ from chaosd.ledger.ledger import Intent, workload_hash
 from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, Shown
 from chaosd.ledger.traffic import AFTER, Counted
 from chaosd.measure.aftermath.watch import Aftermath
-from chaosd.measure.traffic.bystanders import MAX_SERVICES, BystanderTraffic
-from chaosd.measure.traffic.cost import unavoidable_seconds
+from chaosd.measure.traffic.allowance import unavoidable_seconds
+from chaosd.measure.traffic.bystander_errors import MAX_SERVICES, BystanderTraffic
 from chaosd.measure.traffic.other_kills import is_mixed_with_another_kill
-from chaosd.measure.traffic.watch import HitService, RealTraffic
+from chaosd.measure.traffic.victim_errors import HitService, RealTraffic
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from tests.evidence.kills import KEPT

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from chaosd.config.model import Prometheus as Server
-from chaosd.evidence.codes import FAILS, KEEPS_FAILING
+from chaosd.evidence.weakness_table import FAILS, KEEPS_FAILING
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.traffic import AFTER
 from tests.support.traffic import ask

@@ -4,8 +4,8 @@ import msgspec
 
 from chaosd.k8s.pods import ContainerStatus
 from chaosd.measure.service.containers import ServingPod
-from chaosd.measure.service.shape import shape_of
-from chaosd.measure.shutdown.ending import PodExit, evaluate_ending
+from chaosd.measure.service.pod_shape import shape_of
+from chaosd.measure.shutdown.pod_exit import PodExit, evaluate_ending
 from chaosd.measure.shutdown.worker_exit import find_worker_exit, with_worker_exit
 from tests.support.tables import named_rows
 

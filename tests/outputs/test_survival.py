@@ -6,7 +6,7 @@ import logging
 
 import pytest
 
-from chaosd.evidence.fleet.judgement import Running, judge_workloads
+from chaosd.evidence.fleet.report import Running, judge_workloads
 from chaosd.history.records import Kill
 from chaosd.ledger.ledger import UNKNOWN, Intent
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness

@@ -46,8 +46,8 @@ from chaosd.measure.client.dial import Dialer
 from chaosd.measure.front_door import lag as front_door
 from chaosd.measure.sampler import SAMPLERS, KillMeter
 from chaosd.measure.service.baseline import LONG_BASELINE
-from chaosd.measure.shutdown.check import Sample
-from chaosd.measure.traffic.watch import HitService, RealTraffic
+from chaosd.measure.shutdown.stop_and_start import Sample
+from chaosd.measure.traffic.victim_errors import HitService, RealTraffic
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.target import Scope

@@ -11,10 +11,10 @@ from chaosd.ledger.callers import Caller, Conduct, Protocol, RealCallers
 from chaosd.ledger.proxied import Alternative, HitContainer, HitRole, Proxied, Reach
 from chaosd.ledger.shown import CheckCause, FrozenPod, Method, Served, ServiceCheck, Shown
 from chaosd.measure.client.first_request import settle_route
-from chaosd.measure.service.check import KillTimes, Observed, check_service, why_odd_baseline
-from chaosd.measure.service.routes import Request, Route
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.measure.service.kept_serving import KillTimes, Observed, check_service, why_odd_baseline
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request, Route
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample
 from tests.measure.kills import PROBED, WEB
 from tests.support.scenes.freezes import FREEZE, scene_of
 from tests.support.scenes.silent_meter import SilentMeter

@@ -8,8 +8,8 @@ import pytest
 from chaosd.api_client.documents import RISKS_NAME, HistoryDocument
 from chaosd.calls import CallFailed
 from chaosd.evidence.fleet.judged_workload import Judgement
-from chaosd.evidence.fleet.judgement import Running, judge_workloads
 from chaosd.evidence.fleet.progress import ServiceStatus
+from chaosd.evidence.fleet.report import Running, judge_workloads
 from chaosd.evidence.fleet.status_log import MAX_SERVICES, Recorded, StatusLog
 from chaosd.findings import Risks
 from chaosd.ledger.ledger import Revision

@@ -12,7 +12,7 @@ from chaosd.http import Client
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.traffic import AFTER, Counted, Requests, SourceCounts
 from chaosd.measure.traffic.count import Window, count_service
-from chaosd.measure.traffic.store import Store
+from chaosd.measure.traffic.prometheus import Store
 from tests.support.intents import WEB
 
 

@@ -5,7 +5,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.measurement_plan import MeasurementPlan, Subject
 from chaosd.ledger.ledger import Victim
 from chaosd.measure.service.destination import Destination
-from chaosd.measure.service.templates import read_pod_as_written
+from chaosd.measure.service.pod_as_written import read_pod_as_written
 from chaosd.tryout.meter import from_outside
 from tests.tryout.laptop import Laptop
 

@@ -33,8 +33,8 @@ from chaosd.kill.measurement_plan import CHECK_PATH, Subject
 from chaosd.ledger.ledger import Ledger
 from chaosd.loading.load import load_text
 from chaosd.measure.freeze.readiness import suggest_probe
-from chaosd.measure.service.samples import ServiceSamples
-from chaosd.measure.shutdown.ending import PodExit, evaluate_ending
+from chaosd.measure.service.service_samples import ServiceSamples
+from chaosd.measure.shutdown.pod_exit import PodExit, evaluate_ending
 from chaosd.notify.cascades import RecentCascades
 from chaosd.notify.layout import Layout, Markup, mark_up, split
 from chaosd.notify.messenger import Messenger

@@ -59,7 +59,7 @@ DECODED_KINDS: dict[str, tuple[str, ...] | str] = {
     "chaosd.measure.service.services.Service": ("Service",),
     "chaosd.measure.service.services.ServiceSlice": ("EndpointSlice",),
     "chaosd.measure.traffic.namesakes._Slice": ("EndpointSlice",),
-    "chaosd.measure.service.templates.Controller": (
+    "chaosd.measure.service.pod_as_written.Controller": (
         "ReplicaSet",
         "StatefulSet",
         "DaemonSet",

@@ -2,7 +2,7 @@
 
 from chaosd.api_client.resources import NETWORK_POLICIES, PODS
 from chaosd.k8s.pods import Pod
-from chaosd.measure.service.barrier import Callee, read_barrier
+from chaosd.measure.service.network_barrier import Callee, read_barrier
 from tests.measure.front_door import routes
 from tests.measure.reach import NEIGHBORS_ONLY, apply_policy
 from tests.support import scenarios

@@ -10,7 +10,7 @@ from datetime import timedelta
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from chaosd.evidence.fleet.judgement import Evidence
+from chaosd.evidence.fleet.report import Evidence
 from chaosd.outputs.pages.page import text_environment
 from chaosd.outputs.pages.precompile import compile_templates
 from chaosd.sandbox.server import SandboxServer

@@ -23,7 +23,7 @@ from chaosd.daemon.wiring import Connection, connect
 from chaosd.kill.measurement_plan import MeasurementPlan, measured_subject, read_named_workload
 from chaosd.ledger.ledger import Victim
 from chaosd.loading.load import FileSettings
-from chaosd.measure.service.sampler import ServiceSampler
+from chaosd.measure.service.service_sampler import ServiceSampler
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.controllers import DEPLOYMENTS
 from chaosd.sandbox.scenarios import HTTP, OPT_IN, workload

@@ -6,8 +6,8 @@ from datetime import datetime, timedelta
 from functools import cached_property
 from itertools import pairwise
 
-from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY
-from chaosd.evidence.fleet.judgement import Evidence
+from chaosd.evidence.fleet.report import Evidence
+from chaosd.evidence.weakness_table import DROPS_CONNECTIONS, READY_TOO_EARLY
 from tools.fleet.hits import Hit
 from tools.fleet.services import CHARTS, SHOWN_BY, Service, Trait
 from tools.fleet.teams import Fix, changes_setup

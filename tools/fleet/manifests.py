@@ -1,6 +1,6 @@
 """Put services into the simulated cluster, and release them."""
 
-from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY, STAYS_IN_SERVICE
+from chaosd.evidence.weakness_table import DROPS_CONNECTIONS, READY_TOO_EARLY, STAYS_IN_SERVICE
 from chaosd.k8s.owner_keys import ACTIONS, CHECK_PATH
 from chaosd.sandbox import scenarios
 from chaosd.sandbox.cluster import Cluster

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence, Set
 from msgspec.structs import replace
 
 from chaosd.api_client.api import Api
-from chaosd.evidence.codes import (
+from chaosd.evidence.weakness_table import (
     DROPS_CONNECTIONS,
     IGNORES_SIGTERM,
     READY_TOO_EARLY,
@@ -18,15 +18,20 @@ from chaosd.k8s.pods import ContainerState, ContainerStatus, Terminated
 from chaosd.kill.measurement_plan import BASELINE, MeasurementPlan
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import ServiceCheck, Shown
-from chaosd.measure.freeze.check import FrozenContainer, Hold, evaluate_freeze
+from chaosd.measure.freeze.time_in_service import FrozenContainer, Hold, evaluate_freeze
 from chaosd.measure.moments import service_moments
 from chaosd.measure.results import merge, with_check
-from chaosd.measure.service.check import KillTimes, Observed, check_service, with_ports
 from chaosd.measure.service.destination import Destination
-from chaosd.measure.service.templates import read_pod_as_written
+from chaosd.measure.service.kept_serving import KillTimes, Observed, check_service, with_ports
+from chaosd.measure.service.pod_as_written import read_pod_as_written
 from chaosd.measure.shutdown.advice import fit_advice
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample, Timeline, evaluate_shutdown
-from chaosd.measure.shutdown.ending import PodExit, evaluate_ending
+from chaosd.measure.shutdown.pod_exit import PodExit, evaluate_ending
+from chaosd.measure.shutdown.stop_and_start import (
+    EndpointSnapshot,
+    Sample,
+    Timeline,
+    evaluate_shutdown,
+)
 from tools.fleet.services import Service
 
 type _Span = tuple[float, float]

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from random import Random
 
-from chaosd.evidence.codes import (
+from chaosd.evidence.weakness_table import (
     DROPS_CONNECTIONS,
     IGNORES_SIGTERM,
     READY_TOO_EARLY,

@@ -13,7 +13,7 @@ from random import Random
 from typing import override
 
 from chaosd.config.model import Configuration
-from chaosd.evidence.fleet.judgement import Evidence
+from chaosd.evidence.fleet.report import Evidence
 from chaosd.history.answer import Place
 from chaosd.kill.recent_surveys import RecentSurveys
 from chaosd.loading.load import load_text

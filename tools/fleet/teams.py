@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from random import Random
 
-from chaosd.evidence.codes import IGNORES_SIGTERM
-from chaosd.evidence.fleet.judgement import Evidence
+from chaosd.evidence.fleet.report import Evidence
+from chaosd.evidence.weakness_table import IGNORES_SIGTERM
 from chaosd.sandbox.cluster import Cluster
 from tools.fleet.manifests import release
 from tools.fleet.services import CHARTS, Service

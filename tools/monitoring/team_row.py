@@ -1,8 +1,8 @@
 """The row of the dashboard Resilience that follows the chosen namespaces and owners."""
 
-from chaosd.evidence.codes import LOSES_DATA
-from chaosd.evidence.fleet.judgement import COMMON_FAILURES
 from chaosd.evidence.fleet.progress import ServiceStatus
+from chaosd.evidence.fleet.report import COMMON_FAILURES
+from chaosd.evidence.weakness_table import LOSES_DATA
 from tools.monitoring.build import GREEN, GREY, ORANGE, RED, TRANSPARENT, PanelInfo, Row
 from tools.monitoring.kills import FAILURE_NAMES
 from tools.monitoring.promql import aggregate, named, selector

@@ -4,7 +4,7 @@ import shutil
 from importlib.metadata import version
 from pathlib import Path
 
-from chaosd.evidence.fleet.judgement import Evidence
+from chaosd.evidence.fleet.report import Evidence
 from chaosd.outputs.pages.matrix import Selection, lay_out
 from chaosd.outputs.pages.page import html
 from tools.pictures.files import ROOT

@@ -5,8 +5,8 @@ from collections.abc import Iterable
 
 from chaosd.config.model import Action, TargetKind
 from chaosd.daemon.evidence_watch import MAX_AGE_SECONDS
-from chaosd.evidence.fleet.judgement import COMMON_FAILURES
 from chaosd.evidence.fleet.obstacles import Unjudged
+from chaosd.evidence.fleet.report import COMMON_FAILURES
 from chaosd.evidence.result import KillResult
 from chaosd.ledger.ledger import KEEP, Result
 from chaosd.outputs.metrics.declared import Declared

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from pathlib import Path
 
-from chaosd.evidence.codes import WEAKNESSES, Explains, FixPlace, Retest, WeaknessFacts
+from chaosd.evidence.weakness_table import WEAKNESSES, Explains, FixPlace, Retest, WeaknessFacts
 
 
 def markdown() -> str:

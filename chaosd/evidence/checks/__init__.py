@@ -12,6 +12,7 @@ Read ``base`` first, the interface of a kill's *main* check, and then ``table``,
 - ``kubernetes_api``: the kill of an API server, or of a member of the cluster's etcd.
 
 ``additional`` is the interface of further checks, which can make a result worse: ``front_door``
-(through the load balancer), ``kept`` (on a connection that stays open), ``callers`` (real clients
-of a frozen pod) and ``traffic`` (the errors that a gateway counted).
+(through the load balancer), ``kept_connection`` (on a connection that stays open),
+``frozen_pod_callers`` (real clients of a frozen pod) and ``real_traffic`` (the errors that a
+gateway counted).
 """

@@ -25,8 +25,8 @@ from typing import ClassVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import NOT_SERVED
 from chaosd.evidence.coverage import Basis, BlindSpot, BlindSpotKind, Coverage
+from chaosd.evidence.weakness_table import NOT_SERVED
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import CheckCause, Moments, Served, ServiceCheck, Shown, Weakness

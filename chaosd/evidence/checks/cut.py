@@ -14,10 +14,10 @@ from typing import override
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.base import BesideWitness, Check, not_measured
-from chaosd.evidence.codes import STAYS_BROKEN
 from chaosd.evidence.coverage import Basis, BlindSpot, BlindSpotKind, Coverage, basis_of_tries
 from chaosd.evidence.missing_check import explain_missing_check
-from chaosd.evidence.steps import Step, StepText
+from chaosd.evidence.next_steps import Step, StepText
+from chaosd.evidence.weakness_table import STAYS_BROKEN
 from chaosd.ledger.cut_shown import CutOff
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import CheckCause, Served, ServiceCheck, Shown, Weakness

@@ -15,9 +15,9 @@ from msgspec.structs import replace
 
 from chaosd.evidence.checks.base import BesideWitness
 from chaosd.evidence.checks.service import ServingCheck
-from chaosd.evidence.codes import HANGS_ON_DEAD_PODS
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.limits import SETTLE_SECONDS
+from chaosd.evidence.weakness_table import HANGS_ON_DEAD_PODS
 from chaosd.ledger.shown import Served, Weakness
 from chaosd.ledger.witnessed import Witnessed
 

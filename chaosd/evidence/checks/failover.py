@@ -23,7 +23,6 @@ from chaosd.evidence.checks.thaw import (
     untested_hang,
     was_saved_by_thaw,
 )
-from chaosd.evidence.codes import SLOW_FAILOVER
 from chaosd.evidence.coverage import (
     Basis,
     BlindSpot,
@@ -31,8 +30,9 @@ from chaosd.evidence.coverage import (
     Coverage,
     find_unchecked_callers,
 )
-from chaosd.evidence.figures import in_seconds
-from chaosd.evidence.steps import Step, StepText
+from chaosd.evidence.next_steps import Step, StepText
+from chaosd.evidence.service_figures import in_seconds
+from chaosd.evidence.weakness_table import SLOW_FAILOVER
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Failover, Served, ServiceCheck, Shown
 from chaosd.ledger.witnessed import Witnessed

@@ -25,7 +25,7 @@ from chaosd.evidence.checks.thaw import (
     was_saved_by_thaw,
 )
 from chaosd.evidence.coverage import BlindSpot, BlindSpotKind
-from chaosd.evidence.steps import Step
+from chaosd.evidence.next_steps import Step
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Method, Routing
 from chaosd.ledger.witnessed import Witnessed

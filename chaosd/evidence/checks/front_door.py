@@ -19,8 +19,8 @@ from chaosd.actions import CheckName, facts_of
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.coverage import Basis, BlindSpot, BlindSpotKind, Coverage, with_balancer_spot
-from chaosd.evidence.figures import in_seconds
-from chaosd.evidence.steps import Step
+from chaosd.evidence.next_steps import Step
+from chaosd.evidence.service_figures import in_seconds
 from chaosd.ledger.shown import DoorCause, DoorResult, Method, Served
 from chaosd.ledger.witnessed import Witnessed
 

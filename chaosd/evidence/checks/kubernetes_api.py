@@ -17,9 +17,9 @@ from typing import override
 from chaosd.config.model import ETCD
 from chaosd.evidence.api_figures import describe_worst_stall
 from chaosd.evidence.checks.base import STORE_TIME, Check
-from chaosd.evidence.codes import API_STALLS
 from chaosd.evidence.coverage import Basis, BlindSpot, BlindSpotKind, Coverage
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
+from chaosd.evidence.weakness_table import API_STALLS
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.api_reads import NOTICEABLE_STALL, STALL_LIMIT, ApiReads
 from chaosd.ledger.ledger import Intent

@@ -19,14 +19,6 @@ from msgspec.structs import replace
 
 from chaosd.actions import facts_of
 from chaosd.evidence.checks.base import STORE_TIME, BesideWitness, Check
-from chaosd.evidence.codes import (
-    CLOSES_WITHOUT_GOAWAY,
-    CUTS_REQUESTS,
-    LISTS_UNREADY_PODS,
-    NO_POD_ON_NODE,
-    NO_READY_ENDPOINT,
-    TOO_LITTLE_CAPACITY,
-)
 from chaosd.evidence.coverage import (
     Basis,
     BlindSpot,
@@ -35,7 +27,15 @@ from chaosd.evidence.coverage import (
     basis_of_tries,
     find_unchecked_callers,
 )
-from chaosd.evidence.steps import Step, write_path_command
+from chaosd.evidence.next_steps import Step, write_path_command
+from chaosd.evidence.weakness_table import (
+    CLOSES_WITHOUT_GOAWAY,
+    CUTS_REQUESTS,
+    LISTS_UNREADY_PODS,
+    NO_POD_ON_NODE,
+    NO_READY_ENDPOINT,
+    TOO_LITTLE_CAPACITY,
+)
 from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.proxied import Reach

@@ -17,16 +17,16 @@ from chaosd.actions import CheckName, facts_of
 from chaosd.evidence.checks.additional import AdditionalCheck
 from chaosd.evidence.checks.all_pods import AllPodsCheck
 from chaosd.evidence.checks.base import Check
-from chaosd.evidence.checks.callers import CallersCheck
 from chaosd.evidence.checks.cut import CutCheck
 from chaosd.evidence.checks.dead_node import DeadNodeCheck
 from chaosd.evidence.checks.failover import FailoverCheck
 from chaosd.evidence.checks.freeze import FreezeCheck
 from chaosd.evidence.checks.front_door import FrontDoorCheck
-from chaosd.evidence.checks.kept import KeptConnectionCheck
+from chaosd.evidence.checks.frozen_pod_callers import CallersCheck
+from chaosd.evidence.checks.kept_connection import KeptConnectionCheck
 from chaosd.evidence.checks.kubernetes_api import KubernetesApiCheck
+from chaosd.evidence.checks.real_traffic import RealTrafficCheck
 from chaosd.evidence.checks.service import ServingCheck
-from chaosd.evidence.checks.traffic import RealTrafficCheck
 from chaosd.evidence.traffic_findings import doubt_drained_checks, with_traffic_findings
 from chaosd.history.kinds import kind_of_failure
 from chaosd.history.old_records import read_shown

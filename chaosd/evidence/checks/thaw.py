@@ -11,7 +11,7 @@ The checks of a freeze and of a failover call these functions with a kill's meas
 
 from chaosd.config.model import MAX_FREEZE
 from chaosd.evidence.coverage import BlindSpot, BlindSpotKind
-from chaosd.evidence.steps import Step, StepText
+from chaosd.evidence.next_steps import Step, StepText
 from chaosd.ledger.shown import Shown
 
 _THAW_MARGIN = 5.0

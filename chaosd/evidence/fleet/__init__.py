@@ -5,6 +5,6 @@ a fix, and a platform team which fix helps the most services. So this package ta
 kills of the last 90 days and the workloads that run now (the *fleet*). For example, thousands of
 kills become "300 services: 190 need a fix", and one cause in a shared Helm chart.
 
-Read ``judgement`` first: it builds the report. ``progress`` decides a workload's status, ``tally``
+Read ``report`` first: it builds the report. ``progress`` decides a workload's status, ``tally``
 counts its kills, and ``overview`` sums up the fleet. Nothing here reads the cluster or the clock.
 """

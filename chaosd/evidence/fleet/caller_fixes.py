@@ -15,12 +15,12 @@ finding leaves the list, but doesn't count as fixed.
 
 from msgspec.structs import replace
 
-from chaosd.evidence.checks.callers import suggest_caller_fix
-from chaosd.evidence.codes import CALLER_STAYS
+from chaosd.evidence.checks.frozen_pod_callers import suggest_caller_fix
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.obstacles import Unjudged
 from chaosd.evidence.fleet.progress import Fixed, ServiceStatus, ToFix
 from chaosd.evidence.stuck_callers import StayState, StuckCallers
+from chaosd.evidence.weakness_table import CALLER_STAYS
 from chaosd.ledger.shown import Weakness
 
 

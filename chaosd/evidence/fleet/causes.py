@@ -18,7 +18,7 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import LOSES_DATA, facts_of_weakness
+from chaosd.evidence.fixes.fix_list import name_problem
 from chaosd.evidence.fixes.patches import (
     common_remedy,
     fold_setting,
@@ -27,9 +27,9 @@ from chaosd.evidence.fixes.patches import (
     patch_settings,
     without_path,
 )
-from chaosd.evidence.fixes.weaknesses import name_problem
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.progress import ToFix
+from chaosd.evidence.weakness_table import LOSES_DATA, facts_of_weakness
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import workload_hash

@@ -21,7 +21,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
-from chaosd.evidence.codes import (
+from chaosd.evidence.coverage import Basis, BlindSpotKind
+from chaosd.evidence.weakness_table import (
     IGNORES_SIGTERM,
     KEEPS_FAILING,
     NOT_SERVED,
@@ -31,7 +32,6 @@ from chaosd.evidence.codes import (
     WeaknessFacts,
     facts_of_weakness,
 )
-from chaosd.evidence.coverage import Basis, BlindSpotKind
 from chaosd.evidence.witness import is_outage_too_long
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.revision import has_new_release, has_new_setup

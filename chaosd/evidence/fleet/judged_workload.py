@@ -2,7 +2,7 @@
 
 ``chaosd report``, the pages, the metrics and the JSON all show this one structure, so that they
 agree. For example, web's entry says that it survived 10 of 10 evictions, failed its only crash, and
-therefore needs a fix. :mod:`chaosd.evidence.fleet.judgement` builds the entries from the recorded
+therefore needs a fix. :mod:`chaosd.evidence.fleet.report` builds the entries from the recorded
 kills. The methods here only read an entry, or put parts of it into words.
 
 A *weakness* is a problem that a kill showed, and a *risk* one that the manifest suggests. A
@@ -18,13 +18,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.actions import facts_of
-from chaosd.evidence.codes import CALLER_STAYS, NOT_SERVED, facts_of_weakness
 from chaosd.evidence.coverage import HUNG_STREAMS, OPEN_CONNECTIONS, BlindSpot
 from chaosd.evidence.fixes.patches import is_patch
 from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus, Outdated
 from chaosd.evidence.fleet.obstacles import Unjudged
 from chaosd.evidence.fleet.progress import Fixed, ServiceStatus, StatusChange, ToFix
 from chaosd.evidence.fleet.tally import Tally
+from chaosd.evidence.weakness_table import CALLER_STAYS, NOT_SERVED, facts_of_weakness
 from chaosd.evidence.wording.untested import describe_how_to_test, spell_out
 from chaosd.history.kinds import nouns
 from chaosd.ledger.failure_kind import FailureKind

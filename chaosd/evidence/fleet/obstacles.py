@@ -14,8 +14,8 @@ from enum import StrEnum
 
 from chaosd.evidence.coverage import Basis, BlindSpotKind
 from chaosd.evidence.fleet.later_kills import has_doubtful_timeouts
-from chaosd.evidence.hit import Tested
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.tested_container import Tested
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.ledger.shown import CheckCause, Served
 from chaosd.reasons import Spared

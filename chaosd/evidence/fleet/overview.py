@@ -18,12 +18,12 @@ from zoneinfo import ZoneInfo
 
 from msgspec import Struct
 
-from chaosd.evidence.codes import LOSES_DATA
 from chaosd.evidence.fleet.causes import Cause, group_by_cause
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.obstacles import NEEDS_WITNESS, PHRASES
 from chaosd.evidence.fleet.partial_passes import UNSEEN_PHRASES, find_unseen
 from chaosd.evidence.fleet.progress import ServiceStatus, StatusChange
+from chaosd.evidence.weakness_table import LOSES_DATA
 from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.text import several
 

@@ -23,14 +23,14 @@ from enum import Enum, StrEnum, auto
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import BALANCER_LAGS, NOT_SERVED, Explains, facts_of_weakness
 from chaosd.evidence.fleet.finding import Finding
 from chaosd.evidence.fleet.later_kills import has_doubtful_timeouts, withdraws_pass
 from chaosd.evidence.fleet.obstacles import Unjudged, why_unjudged
 from chaosd.evidence.fleet.recent_assessments import RecentAssessments
-from chaosd.evidence.hit import Tested
 from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.wording.measurement import describe_failure
+from chaosd.evidence.tested_container import Tested
+from chaosd.evidence.weakness_table import BALANCER_LAGS, NOT_SERVED, Explains, facts_of_weakness
+from chaosd.evidence.wording.long_form import describe_failure
 from chaosd.evidence.workload_assessment import WorkloadAssessment, by_setup
 from chaosd.history.records import Kill
 from chaosd.history.revision import has_same_setup

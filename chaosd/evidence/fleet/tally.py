@@ -23,11 +23,7 @@ from chaosd.evidence.fleet.failure_kind_status import Column, FailureKindStatus,
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.checks.table import what_counts
-from chaosd.evidence.wording.measurement import (
-    describe_measurement,
-    explain_unmeasured,
-    has_figures,
-)
+from chaosd.evidence.wording.long_form import describe_measurement, explain_unmeasured, has_figures
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import nouns
 from chaosd.history.revision import releases_since

@@ -15,8 +15,8 @@ from zoneinfo import ZoneInfo
 
 from msgspec import Struct
 
-from chaosd.evidence.codes import FixPlace
-from chaosd.evidence.wording.measurement import describe_failure
+from chaosd.evidence.weakness_table import FixPlace
+from chaosd.evidence.wording.long_form import describe_failure
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill

@@ -17,9 +17,9 @@ from zoneinfo import ZoneInfo
 from msgspec import Struct
 
 from chaosd.evidence.cascades import MAX_KILLS, BystanderEvidence, Falls, Series, find_falls
-from chaosd.evidence.codes import FixPlace
 from chaosd.evidence.selection.failure import Failure
 from chaosd.evidence.selection.past_kills import PastKill
+from chaosd.evidence.weakness_table import FixPlace
 from chaosd.evidence.wording.findings.bystanders import describe_symptom
 from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.failure_kind import FailureKind

@@ -25,17 +25,17 @@ from msgspec.structs import astuple, replace
 
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.cascades import MAX_KILLS, BystanderEvidence, Series, find_bystander_evidence
+from chaosd.evidence.checks.real_traffic import RealTrafficCheck
 from chaosd.evidence.checks.service import follows_pod
-from chaosd.evidence.checks.traffic import RealTrafficCheck
-from chaosd.evidence.codes import CALLER_STAYS
 from chaosd.evidence.fleet.finding import Finding
 from chaosd.evidence.fleet.later_kills import decides_after, ends_sparing, may_end_sparing
-from chaosd.evidence.hit import Aim, Tested
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.proxy_doubts import ProxyDoubts, method_of_pass, proxy_of
 from chaosd.evidence.selection.dead_ends import DeadEnd, dead_end_of
 from chaosd.evidence.selection.failure import Failure, failure_of
 from chaosd.evidence.stuck_callers import PastFreeze, summarize_freeze
+from chaosd.evidence.tested_container import Aim, Tested
+from chaosd.evidence.weakness_table import CALLER_STAYS
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill

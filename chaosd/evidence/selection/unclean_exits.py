@@ -14,10 +14,10 @@ from zoneinfo import ZoneInfo
 
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import FixPlace
 from chaosd.evidence.selection.failure import Failure
 from chaosd.evidence.selection.past_kills import PastKill
-from chaosd.evidence.workers import describe_exit
+from chaosd.evidence.weakness_table import FixPlace
+from chaosd.evidence.worker_figures import describe_exit
 from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.worker import Worker
 

@@ -11,7 +11,7 @@ kill began.
 
 from collections.abc import Iterator
 
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import (
     Entry,

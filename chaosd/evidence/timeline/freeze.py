@@ -11,7 +11,7 @@ from ``ServiceRows``, which also holds the kill's record, and its times in secon
 from collections.abc import Iterator
 from typing import override
 
-from chaosd.evidence.figures import describe_frozen_pod, in_seconds
+from chaosd.evidence.service_figures import describe_frozen_pod, in_seconds
 from chaosd.evidence.timeline.context import NOT_RECORDED
 from chaosd.evidence.timeline.rows import (
     Entry,

@@ -13,8 +13,7 @@ stopped before traffic had moved away.
 from collections.abc import Iterator
 
 from chaosd.actions import facts_of
-from chaosd.evidence.codes import DROPS_CONNECTIONS, READY_TOO_EARLY
-from chaosd.evidence.figures import (
+from chaosd.evidence.service_figures import (
     describe_endpoints,
     describe_excused,
     describe_failed,
@@ -35,6 +34,7 @@ from chaosd.evidence.timeline.rows import (
     time_span,
     whole_seconds,
 )
+from chaosd.evidence.weakness_table import DROPS_CONNECTIONS, READY_TOO_EARLY
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.shown import Method, Moments, Served, ServiceCheck

@@ -5,6 +5,6 @@ This package takes that record and its judgement, and returns text for commands,
 chat messages. It decides no result, and reads nothing from the cluster.
 
 Read ``account`` first: it builds the three lines of a result (did it pass, what happened, what to
-do now). ``checks`` has the clauses for what each check saw, and ``measurement`` the long form for
+do now). ``checks`` has the clauses for what each check saw, and ``long_form`` the long form for
 the report.
 """

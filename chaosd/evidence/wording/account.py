@@ -23,10 +23,10 @@ from chaosd.evidence.assessment import Assessment, assess
 from chaosd.evidence.cascades import describe_others, warn_of_hurt
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
 from chaosd.evidence.coverage import BlindSpot, BlindSpotKind
-from chaosd.evidence.hit import describe_hit
-from chaosd.evidence.outages import describe_outages
+from chaosd.evidence.node_outages import describe_outages
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult, result_of_intent, result_of_kill
+from chaosd.evidence.tested_container import describe_hit
 from chaosd.evidence.timeline.rows import Tone, whole_seconds
 from chaosd.evidence.witness import describe_writes
 from chaosd.evidence.wording.cost import describe_cost
@@ -40,9 +40,9 @@ from chaosd.evidence.wording.next_step import (
     step_to_explain,
 )
 from chaosd.evidence.wording.node_pods import describe_fates, list_fates
-from chaosd.evidence.wording.overall import describe_serving
 from chaosd.evidence.wording.partial_drain import count_moved, describe_full_drain, describe_moves
-from chaosd.evidence.wording.worth import warn_of_open_connections
+from chaosd.evidence.wording.serving_summary import describe_serving
+from chaosd.evidence.wording.worth_of_pass import warn_of_open_connections
 from chaosd.history.kinds import TAINT, WITHOUT_DRAIN, kind_of_failure, nouns
 from chaosd.history.records import Kill, whole_record
 from chaosd.k8s.meta import WorkloadKey

@@ -20,9 +20,9 @@ from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.combined import CombinedChecks
 from chaosd.evidence.checks.table import checks_of
 from chaosd.evidence.coverage import Basis
-from chaosd.evidence.figures import describe_failed, in_seconds
 from chaosd.evidence.measurement import Measurement, weigh
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.service_figures import describe_failed, in_seconds
 from chaosd.evidence.timeline.rows import whole_seconds
 from chaosd.evidence.witness import describe_cost_to_witness, is_outage_too_long
 from chaosd.evidence.wording.checks.base import CheckWording
@@ -30,7 +30,7 @@ from chaosd.evidence.wording.checks.combined import CombinedWording
 from chaosd.evidence.wording.checks.table import wording_of
 from chaosd.evidence.wording.dead_node import describe_excused, describe_lost_dns, find_excused
 from chaosd.evidence.wording.interference import describe_harm, describe_interference
-from chaosd.evidence.wording.measurement import describe_worker
+from chaosd.evidence.wording.long_form import describe_worker
 from chaosd.evidence.wording.node_pods import WHO_ELSE, describe_comeback
 from chaosd.evidence.wording.workload_names import (
     list_with_callers,

@@ -16,11 +16,11 @@ from collections.abc import Iterator, Mapping
 
 from chaosd.evidence.assessment import Assessment
 from chaosd.evidence.checks.table import checks_of
-from chaosd.evidence.figures import in_seconds
 from chaosd.evidence.limits import SETTLE_SECONDS
 from chaosd.evidence.lost_dependency import find_lost_dependency, find_serving_again_time
 from chaosd.evidence.measurement import weigh
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.service_figures import in_seconds
 from chaosd.evidence.wording.workload_names import name_workloads
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey

@@ -12,9 +12,9 @@ import math
 
 from chaosd.evidence.checks.additional import Effect
 from chaosd.evidence.checks.base import Check
-from chaosd.evidence.figures import describe_failed, describe_tries, in_seconds
 from chaosd.evidence.interference import choose_first_cause
 from chaosd.evidence.measurement import Measurement
+from chaosd.evidence.service_figures import describe_failed, describe_tries, in_seconds
 from chaosd.evidence.witness import name_outage
 from chaosd.evidence.wording.checks.combined import CombinedWording
 from chaosd.ledger.changes import Change, ChangeKind

@@ -17,17 +17,17 @@ from datetime import UTC
 from chaosd.actions import facts_of
 from chaosd.evidence.assessment import Assessment, Caveat, has_callers, list_unproven
 from chaosd.evidence.cascades import list_unexplained
-from chaosd.evidence.codes import (
+from chaosd.evidence.coverage import OPEN_CONNECTIONS
+from chaosd.evidence.fixes.fix_list import Fix, fixes_after
+from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.traffic_findings import describe_other_kill
+from chaosd.evidence.weakness_table import (
     ALL_PODS_ON_NODE,
     IGNORES_SIGTERM,
     NO_CAPACITY,
     NOT_RECOVERED,
     facts_of_weakness,
 )
-from chaosd.evidence.coverage import OPEN_CONNECTIONS
-from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
-from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.traffic_findings import describe_other_kill
 from chaosd.evidence.witness import why_incomplete
 from chaosd.evidence.wording.checks.base import REPEAT
 from chaosd.evidence.wording.checks.combined import CombinedWording
@@ -35,7 +35,7 @@ from chaosd.evidence.wording.dead_node import find_excused
 from chaosd.evidence.wording.partial_drain import describe_full_drain
 from chaosd.evidence.wording.untested import describe_untested, find_worst_blind_spot
 from chaosd.evidence.wording.workload_names import name_worst_first
-from chaosd.evidence.wording.worth import (
+from chaosd.evidence.wording.worth_of_pass import (
     NEITHER,
     describe_recovery,
     describe_worth,

@@ -41,7 +41,7 @@ from chaosd.measure.aftermath.bystanders import (
     with_owners,
 )
 from chaosd.measure.aftermath.failover import Memory, Reading, follow_failover, unmeasured
-from chaosd.measure.traffic.bystanders import BystanderTraffic
+from chaosd.measure.traffic.bystander_errors import BystanderTraffic
 from chaosd.reasons import Code, Reason
 from chaosd.text import clipped
 from chaosd.victims.control_plane.instances import read_instance_pods

@@ -7,7 +7,7 @@ from ipaddress import ip_address
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.callers import MAX_CALLERS, Caller, Conduct, Protocol, RealCallers
 from chaosd.measure.callers.ports import Ports

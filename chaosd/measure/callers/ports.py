@@ -7,8 +7,8 @@ from msgspec import Struct
 from chaosd.k8s.mesh import only_relays_tcp
 from chaosd.ledger.callers import Protocol
 from chaosd.measure.service.containers import HTTP2_ONLY, ServingPod
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.service.shape import shape_of
+from chaosd.measure.service.pod_shape import shape_of
+from chaosd.measure.service.service_choice import Serving
 
 
 class Ports(Struct, frozen=True):

@@ -34,9 +34,9 @@ from chaosd.measure.callers.naming import find_pods, name_pods
 from chaosd.measure.callers.ports import Ports, describe_ports
 from chaosd.measure.callers.summary import parse_summary
 from chaosd.measure.client.dial import StartThread
-from chaosd.measure.freeze.check import SLACK_SECONDS
+from chaosd.measure.freeze.time_in_service import SLACK_SECONDS
 from chaosd.measure.service.destination import Destination, describe_read_failure
-from chaosd.measure.service.templates import read_pod_as_written
+from chaosd.measure.service.pod_as_written import read_pod_as_written
 from chaosd.victims.target import Scope
 from chaosd.victims.workloads import read_workload_object, workload_of
 

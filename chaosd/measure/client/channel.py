@@ -16,7 +16,7 @@ from h2.exceptions import H2Error
 
 from chaosd.http import Deadline
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, USER_AGENT, BadAnswer, Sockets, Wire
-from chaosd.measure.service.routes import HEALTH_CALL
+from chaosd.measure.service.traffic_choice import HEALTH_CALL
 
 _EMPTY_MESSAGE = bytes(5)  # not compressed, no length: it asks about the server as a whole
 _FRAME_HEADER_BYTES = 9

@@ -39,8 +39,8 @@ from chaosd.measure.client.proxy_errors import (
     is_unrouted_call,
 )
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, BadAnswer, Silence, Sockets
-from chaosd.measure.service.routes import Request, Route
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.service.traffic_choice import Request, Route
+from chaosd.measure.shutdown.stop_and_start import Sample
 
 type StartThread = Callable[[Callable[[], None]], object]
 """Runs something on a thread of its own."""

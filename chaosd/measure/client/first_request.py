@@ -13,8 +13,8 @@ from http import HTTPStatus
 from msgspec.structs import replace
 
 from chaosd.ledger.shown import CheckCause, Method
-from chaosd.measure.service.routes import Request, Route
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.service.traffic_choice import Request, Route
+from chaosd.measure.shutdown.stop_and_start import Sample
 
 
 def settle_route(route: Route, send: Callable[[Request], Sample | None]) -> Route | None:

@@ -20,8 +20,8 @@ from itertools import pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import HANGS_WHILE_READY, LIVENESS_NEEDS_DEPENDENCY
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
+from chaosd.evidence.weakness_table import HANGS_WHILE_READY, LIVENESS_NEEDS_DEPENDENCY
 from chaosd.evidence.wording.findings.cut_off_pod import describe_hang, describe_liveness_restart
 from chaosd.ledger.cut_shown import CutPod
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, weakness_key

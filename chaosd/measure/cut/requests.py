@@ -18,10 +18,10 @@ from chaosd.k8s.owner_values import is_path
 from chaosd.ledger.shown import CheckCause, Method
 from chaosd.measure.client.dial import dial
 from chaosd.measure.cut.recovery import HANG_SECONDS, Try
-from chaosd.measure.service.check import CLIENT_ERRORS
 from chaosd.measure.service.containers import HTTP2_ONLY, TLS, ServingPod
-from chaosd.measure.service.routes import Request, Route
-from chaosd.measure.service.serving import Serving
+from chaosd.measure.service.kept_serving import CLIENT_ERRORS
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request, Route
 from chaosd.measure.why import Why, blame_path
 
 _EVERY_SECONDS = 1.0

@@ -42,10 +42,10 @@ from chaosd.measure.moments import group_failures
 from chaosd.measure.service.application import is_annotated
 from chaosd.measure.service.containers import ServingPod
 from chaosd.measure.service.destination import Destination, describe_read_failure
-from chaosd.measure.service.reach import with_reach_in_cut
-from chaosd.measure.service.shape import shape_of
+from chaosd.measure.service.pod_shape import shape_of
+from chaosd.measure.service.proxy_reach import with_reach_in_cut
 from chaosd.measure.timing import to_boot
-from chaosd.measure.traffic.watch import HitService
+from chaosd.measure.traffic.victim_errors import HitService
 from chaosd.measure.why import Why
 
 _READ_SECONDS = 1.0

@@ -27,10 +27,10 @@ from chaosd.ledger.shown import CheckCause, Moments, Served, ServiceCheck
 from chaosd.measure.client.dial import StartThread
 from chaosd.measure.client.wire import Sockets
 from chaosd.measure.dead_node import rules
-from chaosd.measure.service.check import MAX_CHECK_SECONDS, KillTimes, Observed
-from chaosd.measure.service.samples import CALM_SECONDS, MAX_NODE_SECONDS, ServiceSamples
+from chaosd.measure.service.kept_serving import MAX_CHECK_SECONDS, KillTimes, Observed
+from chaosd.measure.service.service_samples import CALM_SECONDS, MAX_NODE_SECONDS, ServiceSamples
 from chaosd.measure.service.services import Endpoint
-from chaosd.measure.shutdown.check import EndpointSnapshot
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot
 from chaosd.measure.timing import to_boot
 
 _CONFIRM_SECONDS = 10.0

@@ -22,7 +22,7 @@ from msgspec.structs import replace
 from chaosd.evidence.limits import EVICTION_LIMIT_SECONDS, SETTLE_SECONDS
 from chaosd.ledger.dead_node import DeadPods
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck
-from chaosd.measure.service.check import (
+from chaosd.measure.service.kept_serving import (
     BRIEFLY_EMPTY,
     ENDPOINTS_UNREAD,
     IN_FLIGHT_SECONDS,
@@ -34,7 +34,7 @@ from chaosd.measure.service.check import (
     list_controlled_failures,
     was_ever_empty,
 )
-from chaosd.measure.service.routes import Route
+from chaosd.measure.service.traffic_choice import Route
 
 ROUTING_SECONDS = 5.0
 """How long kube-proxy gets to follow the EndpointSlices."""

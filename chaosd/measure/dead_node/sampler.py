@@ -33,9 +33,9 @@ from chaosd.measure.dead_node.lost_pods import DeadNodeSamples
 from chaosd.measure.dead_node.ports import FreshPorts
 from chaosd.measure.dead_node.rules import ROUTING_SECONDS, STUCK_SECONDS, count_stuck_tries
 from chaosd.measure.results import with_check
-from chaosd.measure.service.check import KillTimes, baseline_problem, why_odd_baseline
-from chaosd.measure.service.sampler import ServiceSampler
-from chaosd.measure.service.samples import (
+from chaosd.measure.service.kept_serving import KillTimes, baseline_problem, why_odd_baseline
+from chaosd.measure.service.service_sampler import ServiceSampler
+from chaosd.measure.service.service_samples import (
     CALM_SECONDS,
     DRAIN_SNAPSHOT_INTERVAL,
     MAX_NODE_SECONDS,
@@ -43,7 +43,7 @@ from chaosd.measure.service.samples import (
 )
 from chaosd.measure.service.services import Endpoint
 from chaosd.measure.timing import to_boot
-from chaosd.measure.traffic.watch import HitService
+from chaosd.measure.traffic.victim_errors import HitService
 
 
 class DeadNodeSampler(ServiceSampler):

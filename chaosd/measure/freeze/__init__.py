@@ -5,6 +5,6 @@ still accepts connections, so only a readiness probe that needs an answer takes 
 Service. The policy's *tolerance* says for how many seconds requests may fail until then.
 
 - :mod:`chaosd.measure.freeze.sampler` sends test requests, and reads the Service's endpoints.
-- :mod:`chaosd.measure.freeze.check` judges them. Read it first.
+- :mod:`chaosd.measure.freeze.time_in_service` judges them. Read it first.
 - :mod:`chaosd.measure.freeze.readiness` suggests a probe that would notice sooner.
 """

@@ -14,7 +14,7 @@ from chaosd.k8s.patches import Settings
 from chaosd.k8s.probe_timing import ProbeTiming
 from chaosd.measure.service.containers import Container, ContainerProbe
 from chaosd.measure.service.new_probe import NEW_PROBE_TIMEOUT_SECONDS, PEERS_FIRST, repeat_request
-from chaosd.measure.service.routes import Request
+from chaosd.measure.service.traffic_choice import Request
 
 _TIMINGS = ((5, 3), (3, 3), (2, 3), (2, 2), (1, 2))
 """Periods and failure thresholds, the gentlest first. A threshold of 1 would make a pod flap."""

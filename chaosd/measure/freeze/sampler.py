@@ -6,7 +6,8 @@ when the container has thawed. :class:`FreezeSamples` works out that time from t
 kill's record in chaosd's ledger. The *hold* is how long the policy wants the freeze to last.
 
 The measuring loop drives :class:`FreezeSampler`, and stores its result, which
-:mod:`chaosd.measure.freeze.check` decides. Times are seconds on the boot clock, which never jumps.
+:mod:`chaosd.measure.freeze.time_in_service` decides. Times are seconds on the boot clock, which
+never jumps.
 """
 
 import math
@@ -24,15 +25,15 @@ from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Moments, ServiceCheck, Shown
 from chaosd.measure.client.dial import StartThread
 from chaosd.measure.client.wire import Sockets
-from chaosd.measure.freeze.check import FrozenContainer, Hold, evaluate_freeze, judge_hang
+from chaosd.measure.freeze.time_in_service import FrozenContainer, Hold, evaluate_freeze, judge_hang
 from chaosd.measure.moments import service_moments
 from chaosd.measure.results import with_check
-from chaosd.measure.service.check import Observed, count_other_answers
 from chaosd.measure.service.containers import Container
+from chaosd.measure.service.kept_serving import Observed, count_other_answers
 from chaosd.measure.service.new_probe import may_wait_for_peers
-from chaosd.measure.service.sampler import ServiceSampler
-from chaosd.measure.service.samples import SNAPSHOT_INTERVAL, ServiceSamples
-from chaosd.measure.service.templates import read_patchable
+from chaosd.measure.service.pod_as_written import read_patchable
+from chaosd.measure.service.service_sampler import ServiceSampler
+from chaosd.measure.service.service_samples import SNAPSHOT_INTERVAL, ServiceSamples
 from chaosd.measure.service.worker import list_job_containers
 from chaosd.measure.timing import to_boot
 

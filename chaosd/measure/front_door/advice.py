@@ -15,21 +15,21 @@ from collections.abc import Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import (
+from chaosd.evidence.fixes.patches import is_patch, with_note
+from chaosd.evidence.weakness_table import (
     BALANCER_LAGS,
     DROPS_CONNECTIONS,
     READY_TOO_EARLY,
     STOPS_BEFORE_PROXY,
 )
-from chaosd.evidence.fixes.patches import is_patch, with_note
 from chaosd.evidence.wording.findings import load_balancer as wording
 from chaosd.ledger.shown import DoorCause, DoorResult, Served, Shown, Weakness
 from chaosd.measure.front_door.lag import Clues, fit_sleep_seconds, outlasts_any_sleep
 from chaosd.measure.service.containers import Container, Patchable, ServingPod
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.ending import sleep_seconds
+from chaosd.measure.service.service_choice import Serving
 from chaosd.measure.shutdown.failed_hooks import describe_failed_sleep, with_failed_sleeps
-from chaosd.measure.shutdown.sleep import PRE_STOP_SLEEP, plain_sleep, suggest_pod_sleep
+from chaosd.measure.shutdown.pod_exit import sleep_seconds
+from chaosd.measure.shutdown.sleep_fix import PRE_STOP_SLEEP, plain_sleep, suggest_pod_sleep
 
 _NO_CLUES = Clues()
 _MAX_CHEAP_SLEEP_SECONDS = 30

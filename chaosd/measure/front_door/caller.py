@@ -24,7 +24,7 @@ from chaosd.measure.client.http1 import HttpConnection
 from chaosd.measure.client.proxy_errors import is_proxy_error
 from chaosd.measure.front_door.door import Door, NotChecked
 from chaosd.measure.front_door.lag import REFUSALS
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.shutdown.stop_and_start import Sample
 
 _SLOW_SECONDS = 0.9
 """A success that takes longer may be a proxy's retry. Those are reported, but not judged."""

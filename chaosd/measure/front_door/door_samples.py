@@ -28,9 +28,9 @@ from chaosd.measure.front_door.entrances import REFRESH_SECONDS, Entrance, Given
 from chaosd.measure.front_door.lag import Clues, Observed, count_tries, find_clues, judge_tries
 from chaosd.measure.front_door.search import Search
 from chaosd.measure.service.destination import Destination, describe_read_failure
+from chaosd.measure.service.pod_as_written import read_patchable, read_pod_as_written
 from chaosd.measure.service.readiness_path import is_readiness_path
-from chaosd.measure.service.templates import read_patchable, read_pod_as_written
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.shutdown.stop_and_start import Sample
 
 _MIN_BASELINE_TRIES = 10
 

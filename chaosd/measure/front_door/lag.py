@@ -26,7 +26,7 @@ from chaosd.evidence.checks.front_door import MIN_TOGETHER, max_gap_seconds
 from chaosd.ledger.shown import DoorCause, DoorResult, Served
 from chaosd.measure.moments import group_failures
 from chaosd.measure.service.readiness_path import excuse_unready, may_say_unready
-from chaosd.measure.shutdown.check import ENDPOINT_SPREAD_SECONDS, Sample
+from chaosd.measure.shutdown.stop_and_start import ENDPOINT_SPREAD_SECONDS, Sample
 from chaosd.text import several
 
 MAX_TAIL_SECONDS = 180.0

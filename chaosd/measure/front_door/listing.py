@@ -17,7 +17,7 @@ from chaosd.calls import Answered, CallFailed
 from chaosd.ledger.request_path import quotable_path
 from chaosd.measure.front_door.objects import HttpRoute, Ingress
 from chaosd.measure.front_door.rules import Match, Rule, rules_of
-from chaosd.measure.service.routed import RoutedPort
+from chaosd.measure.service.ingress_ports import RoutedPort
 
 MAX_RULES = 5_000
 """How many rules (paths) of one namespace are read at most. They are read every few seconds."""

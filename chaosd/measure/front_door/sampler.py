@@ -26,7 +26,7 @@ from chaosd.ledger.shown import DoorCause, Served, Shown
 from chaosd.measure.client.dial import StartThread
 from chaosd.measure.front_door.advice import with_front_door
 from chaosd.measure.front_door.door_samples import DoorSamples
-from chaosd.measure.service.sampler import ServiceSampler
+from chaosd.measure.service.service_sampler import ServiceSampler
 from chaosd.measure.timing import to_boot
 
 NO_BASELINE = "the check could not begin, because the API server was slow or refused a read"

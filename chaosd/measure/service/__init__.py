@@ -1,6 +1,6 @@
 """The Service check: were a workload's callers served during a kill?
 
-Read ``sampler`` first: it takes ``samples``, which ``check`` turns into a result. ``serving``
-chooses the Service and the port, and ``routes`` what may be sent there. ``destination`` stops the
-traffic when that changes.
+Read ``service_sampler`` first: it takes ``service_samples``, which ``kept_serving`` turns into a
+result. ``service_choice`` chooses the Service and the port, and ``traffic_choice`` what may be sent
+there. ``destination`` stops the traffic when that changes.
 """

@@ -13,9 +13,9 @@ from chaosd.measure.client.dial import dial
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
 from chaosd.measure.service.containers import TLS, ServingPod, bare_path
 from chaosd.measure.service.readiness_path import may_say_unready
-from chaosd.measure.service.routes import Request
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request
+from chaosd.measure.shutdown.stop_and_start import Sample
 
 _TIMEOUT = 0.5  # real seconds, for which the kept connection is idle
 

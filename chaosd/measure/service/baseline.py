@@ -11,7 +11,7 @@ from chaosd.actions import CheckName
 from chaosd.kill.measurement_plan import MeasurementPlan
 from chaosd.measure.client.dial import SECONDS_BETWEEN_TRIES, TRY_TIMEOUT, Dialer
 from chaosd.measure.service.noise import is_hopeless
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.shutdown.stop_and_start import Sample
 
 LONG_BASELINE = 15.0
 """Seconds before a kill, if a request fails in that time. At 2% errors, three do."""

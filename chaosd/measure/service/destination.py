@@ -19,12 +19,17 @@ from chaosd.k8s.pods import Pod
 from chaosd.kill.measurement_plan import Subject, allows_measuring
 from chaosd.ledger.shown import CheckCause, Method
 from chaosd.measure.front_door.listing import read_routed_ports
-from chaosd.measure.service.barrier import Barrier, Callee, read_barrier
 from chaosd.measure.service.containers import ServingPod
-from chaosd.measure.service.routes import Route, choose_route, describe_change, why_not_dialed
+from chaosd.measure.service.network_barrier import Barrier, Callee, read_barrier
+from chaosd.measure.service.service_choice import choose_serving
 from chaosd.measure.service.services import SERVICE_NAME_LABEL, Endpoint, Service, ServiceSlice
-from chaosd.measure.service.serving import choose_serving
 from chaosd.measure.service.siblings import Siblings
+from chaosd.measure.service.traffic_choice import (
+    Route,
+    choose_route,
+    describe_change,
+    why_not_dialed,
+)
 from chaosd.measure.why import NOT_OPTED_IN, REMOTE, Why, blame_service
 
 _SLICES_PER_PAGE = 100  # each has up to 100 endpoints, or 1,000 if the cluster is set up so

@@ -12,9 +12,9 @@ from chaosd.ledger.request_path import quotable_path
 from chaosd.ledger.shown import Method
 from chaosd.measure.client.dial import TRY_TIMEOUT, StartThread
 from chaosd.measure.service.baseline import LONG_BASELINE
-from chaosd.measure.service.check import baseline_problem, why_odd_baseline
-from chaosd.measure.service.samples import ServiceSamples
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.service.kept_serving import baseline_problem, why_odd_baseline
+from chaosd.measure.service.service_samples import ServiceSamples
+from chaosd.measure.shutdown.stop_and_start import Sample
 from chaosd.measure.timing import pause_after
 
 _MAX_ANSWERS = 10

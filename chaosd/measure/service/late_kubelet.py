@@ -8,10 +8,10 @@ import math
 
 from msgspec.structs import replace
 
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.shown import CheckCause, Served, ServiceCheck
-from chaosd.measure.service.check import MIN_FAILURES, Observed, find_longest_outage
+from chaosd.measure.service.kept_serving import MIN_FAILURES, Observed, find_longest_outage
 
 _USUAL_DELAY = 1.0
 """Seconds that the limit of a crash allows the kubelet."""

@@ -2,7 +2,7 @@
 
 from chaosd.k8s.patches import Settings
 from chaosd.measure.service.containers import Container, ProbeHeaders, ServingPod
-from chaosd.measure.service.routes import Request
+from chaosd.measure.service.traffic_choice import Request
 
 NEW_PROBE_TIMEOUT_SECONDS = 2
 """Seconds. The Service check's requests were answered within as long."""

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.noise_rule import MIN_STRETCH, NoiseVerdict, chance_of_stretch, judge_noise
 from chaosd.ledger.noise import Noise
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.shutdown.stop_and_start import Sample
 
 _MAX_HARMFUL_STRETCHES = 5
 _MAX_SIZES = 50

@@ -15,7 +15,7 @@ from itertools import groupby
 
 from msgspec.structs import replace
 
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.shutdown.stop_and_start import Sample
 
 _MIN_HANGS = 3
 """So many requests in a row must hang at one pod. One may have met a garbage collection."""

@@ -21,8 +21,8 @@ from msgspec.structs import replace
 
 from chaosd.measure.service.application import is_annotated
 from chaosd.measure.service.containers import ServingPod, bare_path
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.shutdown.stop_and_start import Sample
 
 _SAME_MOMENT = 0.5  # seconds between two answers that show the same state of an application
 

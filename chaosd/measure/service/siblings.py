@@ -12,7 +12,7 @@ from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.k8s.pods import Pod
 from chaosd.kill.measurement_plan import Consent, Subject, allows_measuring
 from chaosd.measure.service.services import Endpoint
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.shutdown.stop_and_start import Sample
 from chaosd.victims.workloads import read_workload_key
 
 _MAX_SIBLINGS = 5

@@ -10,7 +10,8 @@ import re
 
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import (
+from chaosd.evidence.fixes.patches import with_note
+from chaosd.evidence.weakness_table import (
     CLOSES_WITHOUT_GOAWAY,
     CUTS_REQUESTS,
     DROPS_CONNECTIONS,
@@ -21,16 +22,15 @@ from chaosd.evidence.codes import (
     READY_TOO_EARLY,
     STOPS_BEFORE_PROXY,
 )
-from chaosd.evidence.fixes.patches import with_note
 from chaosd.k8s.mesh import mesh_sidecars
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.measure.service.containers import Container, Patchable, ServingPod
-from chaosd.measure.service.routes import Request
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.ending import sleep_seconds, suggest_grace
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request
 from chaosd.measure.shutdown.failed_hooks import describe_failed_sleep
-from chaosd.measure.shutdown.readiness import delay_readiness
-from chaosd.measure.shutdown.sleep import suggest_mesh_delay, suggest_pod_sleep
+from chaosd.measure.shutdown.pod_exit import sleep_seconds, suggest_grace
+from chaosd.measure.shutdown.readiness_fix import delay_readiness
+from chaosd.measure.shutdown.sleep_fix import suggest_mesh_delay, suggest_pod_sleep
 from chaosd.measure.shutdown.stop_order import stop_order_of, suggest_same_sleep
 
 _ENOUGH_SLEEP = 4  # seconds: the endpoints change, and then nodes learn of it

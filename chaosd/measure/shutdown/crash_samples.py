@@ -17,15 +17,15 @@ from chaosd.http import Deadline
 from chaosd.ledger.shown import Shown
 from chaosd.measure.client.channel import Channel, GoAway, call_health
 from chaosd.measure.client.dial import TRY_TIMEOUT, StartThread, judge_call
-from chaosd.measure.service.check import Observed
-from chaosd.measure.service.routes import Request
-from chaosd.measure.service.samples import ServiceSamples
-from chaosd.measure.shutdown.check import Sample
-from chaosd.measure.shutdown.holders import peer_of
+from chaosd.measure.service.kept_serving import Observed
+from chaosd.measure.service.service_samples import ServiceSamples
+from chaosd.measure.service.traffic_choice import Request
+from chaosd.measure.shutdown.behind_proxy import Calls
 from chaosd.measure.shutdown.in_flight import Stop
-from chaosd.measure.shutdown.kept import evaluate_crash
-from chaosd.measure.shutdown.pooled import PooledCaller
-from chaosd.measure.shutdown.proxied import Calls
+from chaosd.measure.shutdown.in_flight_samples import peer_of
+from chaosd.measure.shutdown.kept_connection import evaluate_crash
+from chaosd.measure.shutdown.pooled_caller import PooledCaller
+from chaosd.measure.shutdown.stop_and_start import Sample
 
 
 class CrashSamples:

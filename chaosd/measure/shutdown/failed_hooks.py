@@ -11,7 +11,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from chaosd.measure.service.containers import Patchable, ServingPod
-from chaosd.measure.shutdown.ending import sleep_seconds
+from chaosd.measure.shutdown.pod_exit import sleep_seconds
 
 _MARGIN = 1.0  # seconds by which the time of an eviction can be wrong
 

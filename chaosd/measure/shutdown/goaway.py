@@ -10,14 +10,14 @@ import math
 from contextlib import closing
 from typing import override
 
-from chaosd.evidence.codes import CUTS_REQUESTS
+from chaosd.evidence.weakness_table import CUTS_REQUESTS
 from chaosd.http import Deadline, describe_os_error
 from chaosd.ledger.shown import Shown
 from chaosd.measure.client.channel import Channel, GoAway, call_health
 from chaosd.measure.client.wire import BadAnswer
 from chaosd.measure.results import merge
-from chaosd.measure.shutdown.holder import POLL, Holder
 from chaosd.measure.shutdown.in_flight import ChannelEnd, evaluate_channel
+from chaosd.measure.shutdown.victim_client import POLL, Holder
 
 _MAX_CONNECTIONS = 20
 _TIMEOUT = 1.0  # real seconds for a health call

@@ -17,7 +17,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from chaosd.evidence.codes import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
+from chaosd.evidence.weakness_table import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS
 from chaosd.evidence.wording.findings import open_connections as wording
 from chaosd.k8s.owner_keys import SLOW_PATH
 from chaosd.ledger.shown import Shown

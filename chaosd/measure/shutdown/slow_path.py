@@ -27,8 +27,7 @@ from chaosd.ledger.shown import Shown
 from chaosd.measure.client.dial import StartThread
 from chaosd.measure.client.http1 import HttpConnection
 from chaosd.measure.client.wire import BadAnswer
-from chaosd.measure.service.check import CLIENT_ERRORS
-from chaosd.measure.shutdown.holder import Holder, Peer
+from chaosd.measure.service.kept_serving import CLIENT_ERRORS
 from chaosd.measure.shutdown.in_flight import (
     MAX_TRIAL_SECONDS,
     SlowRequest,
@@ -36,6 +35,7 @@ from chaosd.measure.shutdown.in_flight import (
     evaluate_requests,
     why_unfit,
 )
+from chaosd.measure.shutdown.victim_client import Holder, Peer
 
 MAX_REQUESTS = 20
 """Slow requests for one kill, including the trial."""

@@ -15,9 +15,9 @@ from chaosd.evidence.fixes.patches import with_note
 from chaosd.k8s.roles import Role
 from chaosd.measure.service.application import role_in
 from chaosd.measure.service.containers import Container, Patchable, ServingPod
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.ending import sleep_seconds
-from chaosd.measure.shutdown.sleep import (
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.shutdown.pod_exit import sleep_seconds
+from chaosd.measure.shutdown.sleep_fix import (
     PRE_STOP_SLEEP,
     describe_cost,
     suggest_pod_sleep,

@@ -16,13 +16,13 @@ import re
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import DROPS_WORK, IGNORES_SIGTERM
+from chaosd.evidence.weakness_table import DROPS_WORK, IGNORES_SIGTERM
 from chaosd.evidence.wording.findings import pod_exit as wording
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.worker import SIGKILLED, Worker
 from chaosd.measure.service.containers import Container, ServingPod
 from chaosd.measure.service.worker import describe_worker, list_job_containers
-from chaosd.measure.shutdown.ending import PodExit, sleep_seconds
+from chaosd.measure.shutdown.pod_exit import PodExit, sleep_seconds
 
 _AT_ONCE = 5
 """An exit within so many seconds after SIGTERM counts as immediate. The kubelet's report and

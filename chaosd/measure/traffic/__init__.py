@@ -4,11 +4,13 @@ chaosd's own test requests can miss what users see. So, if Prometheus is configu
 asks it how the request counters of a Service grew before and after the kill. This package stores
 those figures in the kill's record, and :mod:`chaosd.evidence.traffic_rule` judges them.
 
-- ``watch`` runs all this for the workloads that a kill hit. Read it first.
-- ``bystanders`` does so for the workloads that the kill didn't hit.
-- ``sources`` lists the gateways and meshes, with their metrics, and ``store`` queries Prometheus.
+- ``victim_errors`` runs all this for the workloads that a kill hit. Read it first.
+- ``bystander_errors`` does so for the workloads that the kill didn't hit.
+- ``sources`` lists the gateways and meshes, with their metrics, and ``prometheus`` queries
+  Prometheus.
 - ``namesakes`` checks that a metric doesn't include another Service with a similar name.
 - ``count`` reduces the growth of the counters to a few figures.
-- ``cost`` says for how long even a well-built workload may fail in such a kill.
-- ``earlier`` and ``other_kills`` say whether chaosd's other kills confirm or explain the errors.
+- ``allowance`` says for how long even a well-built workload may fail in such a kill.
+- ``earlier_kills`` and ``other_kills`` say whether chaosd's other kills confirm or explain the
+  errors.
 """

@@ -28,7 +28,7 @@ from chaosd.ledger.traffic import (
     Requests,
     SourceCounts,
 )
-from chaosd.measure.traffic.store import (
+from chaosd.measure.traffic.prometheus import (
     STEP,
     InDoubtError,
     RequestCounter,

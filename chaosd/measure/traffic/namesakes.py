@@ -25,6 +25,7 @@ from chaosd.k8s.endpoints import EndpointPort
 from chaosd.k8s.meta import Object
 from chaosd.measure.front_door.objects import HttpRoute, RouteRule
 from chaosd.measure.service.services import SERVICE_NAME_LABEL
+from chaosd.measure.traffic.prometheus import RequestCounter, Sharing, Store
 from chaosd.measure.traffic.sources import (
     ENVOY_GATEWAY,
     TRAEFIK,
@@ -32,7 +33,6 @@ from chaosd.measure.traffic.sources import (
     list_traefik_namespaces,
     selector_of_rules,
 )
-from chaosd.measure.traffic.store import RequestCounter, Sharing, Store
 
 _MAX_OBJECTS = 2000
 """How many objects of one kind are read in one namespace. With more, a namesake may be missed."""

@@ -24,7 +24,7 @@ from chaosd.evidence.traffic_rule import Level, judge_traffic
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent, Result, workload_hash
 from chaosd.ledger.traffic import AFTER, LATE, Counted
-from chaosd.measure.traffic.cost import unavoidable_seconds
+from chaosd.measure.traffic.allowance import unavoidable_seconds
 
 MAY_HAVE_HIT = (None, Result.KILLED, Result.UNCLEAR)
 """The statuses of a kill that has reached its victim, or may have. None: it is still under way."""

@@ -6,10 +6,10 @@ from typing import Any
 
 from structlog.types import FilteringBoundLogger
 
-from chaosd.evidence.outages import describe_outages
+from chaosd.evidence.node_outages import describe_outages
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.traffic_findings import with_traffic_findings
-from chaosd.evidence.wording.overall import sum_up_serving
+from chaosd.evidence.wording.serving_summary import sum_up_serving
 from chaosd.kill.context import Context
 from chaosd.kill.log_events import IntentEvent, Operation, log_line_of
 from chaosd.ledger.ledger import Intent, Verdict

@@ -14,10 +14,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.fleet.judged_workload import Judgement
-from chaosd.evidence.fleet.judgement import Evidence
 from chaosd.evidence.fleet.progress import ServiceStatus
+from chaosd.evidence.fleet.report import Evidence
 from chaosd.evidence.fleet.tally import Tally
-from chaosd.evidence.fleet.weeks import Week
+from chaosd.evidence.fleet.weekly_kills import Week
 from chaosd.evidence.outcome import Outcome
 from chaosd.ledger.shown import Weakness
 from chaosd.outputs.metrics import overview_series, service_series

@@ -10,18 +10,18 @@ from enum import StrEnum
 from msgspec.structs import replace
 
 from chaosd.evidence.assessment import Assessment, Caveat, assess
-from chaosd.evidence.codes import NOT_SERVED, PROBE_FAILED
 from chaosd.evidence.completeness import may_outcome_change
-from chaosd.evidence.fleet.weeks import list_checks_with_tries
+from chaosd.evidence.fleet.weekly_kills import list_checks_with_tries
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import CODES, KillResult, result_of_kill
 from chaosd.evidence.strangers import without_strangers
+from chaosd.evidence.weakness_table import NOT_SERVED, PROBE_FAILED
 from chaosd.evidence.witness import why_incomplete
 from chaosd.evidence.wording.cost import describe_cost
 from chaosd.evidence.wording.intro import introduce
-from chaosd.evidence.wording.measurement import describe_measurement
+from chaosd.evidence.wording.long_form import describe_measurement
 from chaosd.evidence.wording.next_step import describe_step_briefly
-from chaosd.evidence.wording.overall import describe_serving
+from chaosd.evidence.wording.serving_summary import describe_serving
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import TAINT
 from chaosd.history.records import Kill

@@ -5,9 +5,9 @@ from datetime import timedelta
 
 from chaosd.evidence.fixes.patches import join_settings
 from chaosd.evidence.fleet.causes import Cause
-from chaosd.evidence.fleet.judgement import Evidence
 from chaosd.evidence.fleet.overview import FIXED_SPAN, Overview
 from chaosd.evidence.fleet.progress import ServiceStatus
+from chaosd.evidence.fleet.report import Evidence
 from chaosd.outputs.metrics.declared import Declared
 from chaosd.outputs.metrics.rows import MAX_ROWS, MAX_TEXT_LENGTH, Series, Table, as_label
 from chaosd.text import several

@@ -5,9 +5,9 @@ from enum import StrEnum
 
 from prometheus_client.metrics_core import Metric
 
-from chaosd.evidence.codes import WEAKNESSES
 from chaosd.evidence.fixes.patches import join_settings, patch_settings
 from chaosd.evidence.fleet.judged_workload import Judgement
+from chaosd.evidence.weakness_table import WEAKNESSES
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.shown import Weakness
 from chaosd.outputs.metrics.declared import Declared, gauge_family

@@ -7,13 +7,13 @@ of failure. The labels change only when the service does, or is killed.
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from chaosd.evidence.fixes.weaknesses import name_problem
+from chaosd.evidence.fixes.fix_list import name_problem
 from chaosd.evidence.fleet.causes import Cause, group_by_cause
 from chaosd.evidence.fleet.failure_kind_status import Column
 from chaosd.evidence.fleet.judged_workload import Judgement
-from chaosd.evidence.fleet.judgement import COMMON_FAILURES
 from chaosd.evidence.fleet.obstacles import PHRASES
 from chaosd.evidence.fleet.progress import ServiceStatus
+from chaosd.evidence.fleet.report import COMMON_FAILURES
 from chaosd.outputs.metrics.declared import Declared
 from chaosd.outputs.metrics.rows import MAX_ROWS, WORKLOAD, Series, Table, as_label, owned_labels
 

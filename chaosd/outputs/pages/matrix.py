@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.fleet.failure_kind_status import Column
 from chaosd.evidence.fleet.judged_workload import NO_OWNER, Judgement
-from chaosd.evidence.fleet.judgement import COMMON_FAILURES, Evidence
+from chaosd.evidence.fleet.report import COMMON_FAILURES, Evidence
 from chaosd.outputs.pages.trend import Trend, plot_weeks
 
 ROWS_PER_PAGE = 50

@@ -16,8 +16,8 @@ from chaosd.duration import render
 from chaosd.reasons import Reason
 from chaosd.refusals import describe_counts, describe_refusal, find_step
 from chaosd.text import MAX_LINES, one_line, several, table_lines, wrap
+lazy from chaosd.evidence.fixes.fix_list import name_problem
 lazy from chaosd.evidence.fixes.patch_command import command_for_change, command_for_fix
-lazy from chaosd.evidence.fixes.weaknesses import name_problem
 lazy from chaosd.evidence.fleet.failure_kind_status import Column
 lazy from chaosd.evidence.fleet.judged_workload import Judgement
 lazy from chaosd.evidence.fleet.tally import Tally

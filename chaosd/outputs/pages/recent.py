@@ -6,13 +6,13 @@ from datetime import datetime, timedelta
 from msgspec import Struct
 
 from chaosd.evidence.assessment import Assessment, assess
-from chaosd.evidence.codes import LOSES_DATA, WEAKNESSES
 from chaosd.evidence.coverage import name_blind_spots
-from chaosd.evidence.fixes.weaknesses import fixes_of, name_problem
+from chaosd.evidence.fixes.fix_list import fixes_of, name_problem
 from chaosd.evidence.fleet.progress import Fixed, Progress, Standing
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.stuck_callers import StayState, StuckCallers, summarize_freeze
 from chaosd.evidence.timeline.rows import Tone, whole_seconds
+from chaosd.evidence.weakness_table import LOSES_DATA, WEAKNESSES
 from chaosd.evidence.wording.account import Account, tell
 from chaosd.evidence.wording.checks.failover import describe_leaderless
 from chaosd.evidence.workload_assessment import WorkloadAssessment, since_last_change

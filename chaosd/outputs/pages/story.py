@@ -7,7 +7,7 @@ from msgspec import Struct
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.checks.table import checks_of
 from chaosd.evidence.coverage import BlindSpot
-from chaosd.evidence.fixes.weaknesses import Fix, fixes_after
+from chaosd.evidence.fixes.fix_list import Fix, fixes_after
 from chaosd.evidence.judged_figures import with_judged_figures
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import CODES, KillResult, result_of_kill

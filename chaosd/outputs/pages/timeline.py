@@ -13,8 +13,8 @@ from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.cascades import explain_hurt
 from chaosd.evidence.checks.table import additional_checks, checks_of
-from chaosd.evidence.figures import describe_failed, in_seconds
 from chaosd.evidence.interference import choose_first_cause
+from chaosd.evidence.service_figures import describe_failed, in_seconds
 from chaosd.evidence.timeline.context import NOT_RECORDED, TimelineContext
 from chaosd.evidence.timeline.rows import (
     Entry,

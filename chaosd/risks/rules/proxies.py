@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from chaosd.k8s.mesh import Mesh, mesh_that_passes_tcp_probes
 from chaosd.k8s.roles import role_of
 from chaosd.measure.service.containers import ServingPod
-from chaosd.measure.service.shape import shape_of
+from chaosd.measure.service.pod_shape import shape_of
 from chaosd.risks.rules.subject import Subject
 
 

@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.table import ADDITIONAL_CHECKS
-from chaosd.evidence.codes import WEAKNESSES, facts_of_weakness
 from chaosd.evidence.coverage import BlindSpot, BlindSpotKind
 from chaosd.evidence.timeline.rows import seen_row
+from chaosd.evidence.weakness_table import WEAKNESSES, facts_of_weakness
 from chaosd.evidence.wording.checks.base import AdditionalWording
 from chaosd.evidence.wording.checks.table import ADDITIONAL_WORDINGS
 from chaosd.ledger.shown import Weakness

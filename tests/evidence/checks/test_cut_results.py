@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.fleet.judgement import Running, judge_workloads
 from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.fleet.report import Running, judge_workloads
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.account import tell
 from chaosd.history.records import Kill

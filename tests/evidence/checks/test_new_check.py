@@ -16,10 +16,10 @@ from chaosd.actions import ACTIONS, CheckName
 from chaosd.config.model import Action, Select, TargetKind
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.table import CHECKS
-from chaosd.evidence.codes import WEAKNESSES, facts_of_weakness
 from chaosd.evidence.coverage import CHECKED_BY, Basis, Coverage
 from chaosd.evidence.survival import CAN_PASS
 from chaosd.evidence.timeline.rows import seen_row
+from chaosd.evidence.weakness_table import WEAKNESSES, facts_of_weakness
 from chaosd.evidence.wording.checks.base import CheckWording
 from chaosd.evidence.wording.checks.table import WORDINGS
 from chaosd.ledger.ledger import StepAction

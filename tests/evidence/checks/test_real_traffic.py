@@ -4,9 +4,9 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess, assess_intent
-from chaosd.evidence.codes import FAILS
-from chaosd.evidence.fleet.weeks import list_checks_with_tries
+from chaosd.evidence.fleet.weekly_kills import list_checks_with_tries
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.weakness_table import FAILS
 from chaosd.evidence.wording.history_answer import judge_kill
 from chaosd.ledger.bounds import MAX_TEXT_BYTES, bound_shown
 from chaosd.ledger.ledger import Intent

@@ -8,20 +8,20 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.codes import FAILS
 from chaosd.evidence.completeness import is_complete
 from chaosd.evidence.fleet.progress import Progress, Standing
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult
 from chaosd.evidence.selection.past_kills import PastKills, summarize_kills
 from chaosd.evidence.selection.queue import RetestReason, Turns
+from chaosd.evidence.weakness_table import FAILS
 from chaosd.evidence.wording.conclusion import conclude
 from chaosd.history.records import Kill
 from chaosd.ledger import changes
 from chaosd.ledger.ledger import Intent, Revision
 from chaosd.ledger.shown import Bystanders, Moments
 from chaosd.ledger.traffic import Counted, Requests, SourceCounts
-from chaosd.measure.traffic.earlier import find_earlier_harm
+from chaosd.measure.traffic.earlier_kills import find_earlier_harm
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.outputs.metrics.new_results import NewResults
 from tests.evidence.every_kill import KILLS

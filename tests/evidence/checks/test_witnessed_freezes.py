@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.steps import Step
+from chaosd.evidence.next_steps import Step
 from chaosd.evidence.wording.account import tell
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import (

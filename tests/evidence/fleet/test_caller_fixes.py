@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from chaosd.evidence.fleet.judgement import Running, judge_workloads
+from chaosd.evidence.fleet.report import Running, judge_workloads
 from chaosd.evidence.selection.caller_retests import CallerRetest, CallerRetests
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.stuck_callers import StuckCallers, summarize_freeze

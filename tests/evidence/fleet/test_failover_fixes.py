@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import IGNORES_SIGTERM, KEEPS_FAILING
 from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.weakness_table import IGNORES_SIGTERM, KEEPS_FAILING
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision

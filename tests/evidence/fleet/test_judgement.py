@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from chaosd.config.model import Action
-from chaosd.evidence.fleet.judgement import Judgement, Running, judge_workloads
+from chaosd.evidence.fleet.report import Judgement, Running, judge_workloads
 from chaosd.evidence.fleet.tally import Tally
 from chaosd.history.records import Kill, Piece, Sum
 from chaosd.history.revision import FULL_WORKLOAD_TYPES, release_of, releases_since, revision_of

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.fleet.judgement import Running, judge_workloads
+from chaosd.evidence.fleet.report import Running, judge_workloads
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.ledger.failure_kind import FailureKind

@@ -6,8 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.evidence.fleet.judgement import Profile, Running, judge_workloads
 from chaosd.evidence.fleet.progress import ServiceStatus
+from chaosd.evidence.fleet.report import Profile, Running, judge_workloads
 from chaosd.history.records import Sum
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import CheckCause, Method, Served, ServiceCheck, Weakness

@@ -3,8 +3,8 @@
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.evidence.codes import IGNORES_SIGTERM
 from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.weakness_table import IGNORES_SIGTERM
 from chaosd.ledger.shown import CheckCause, Method, Routing, Served, ServiceCheck, Shown, Weakness
 from tests.evidence.kills import NEW, NOW, WEB, checked, kill
 from tests.support.tables import named_rows

@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess_intent
-from chaosd.evidence.wording.measurement import describe_failure
-from chaosd.evidence.wording.overall import sum_up_serving
+from chaosd.evidence.wording.long_form import describe_failure
+from chaosd.evidence.wording.serving_summary import sum_up_serving
 from chaosd.ledger.shown import Burst, FrozenPod, KeptConnection, Served, Shown
 from tests.evidence.every_kill import DOOR, GOOD, KILLS, LAGGING, REQUESTS
 from tests.outputs.stories import INTENTS, NOT_SERVED

@@ -18,10 +18,15 @@ from chaosd.measure.dead_node.rules import (
     withhold_if_reads_had_gap,
     without_excused,
 )
-from chaosd.measure.service.check import KillTimes, Observed, allow_for_failover, check_service
-from chaosd.measure.service.routes import Route
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import EndpointSnapshot, Sample
+from chaosd.measure.service.kept_serving import (
+    KillTimes,
+    Observed,
+    allow_for_failover,
+    check_service,
+)
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Route
+from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample
 from chaosd.measure.why import blame_service
 
 NOTICED = 48

@@ -8,7 +8,7 @@ from chaosd.kill.measurement_plan import Consent, DoorPlan, Subject
 from chaosd.measure.front_door.door import NotChecked
 from chaosd.measure.front_door.search import Search
 from chaosd.measure.service.destination import Destination
-from chaosd.measure.service.templates import read_pod_as_written
+from chaosd.measure.service.pod_as_written import read_pod_as_written
 from chaosd.sandbox.objects import Resource, thaw
 from chaosd.sandbox.scenarios import HTTP, add
 from tests.measure.kills import PROBED, web

@@ -26,8 +26,8 @@ from chaosd.measure.front_door.lag import (
     judge_tries,
 )
 from chaosd.measure.service.containers import Patchable, ServingPod
-from chaosd.measure.service.serving import Serving
-from chaosd.measure.shutdown.check import Sample
+from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.shutdown.stop_and_start import Sample
 from tests.evidence.findings import drops, fleet_of, of_chart
 from tests.evidence.kills import KEPT, NOW, WEB, kill
 from tests.measure.pods import META

@@ -12,7 +12,7 @@ from chaosd.ledger.shown import Served
 from chaosd.measure.client.dial import dial
 from chaosd.measure.front_door.caller import Caller
 from chaosd.measure.front_door.door import NotChecked, parse_url
-from chaosd.measure.service.routes import Request
+from chaosd.measure.service.traffic_choice import Request
 from chaosd.sandbox.faults import Rule
 from chaosd.sandbox.listener import Listener
 from tests.measure.front_door.routes import HOST, PORT, gateway, install, route

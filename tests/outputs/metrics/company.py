@@ -7,10 +7,10 @@ from datetime import datetime, timedelta
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.evidence.codes import DROPS_CONNECTIONS, IGNORES_SIGTERM, READY_TOO_EARLY
 from chaosd.evidence.fixes.patches import write_container_patch
-from chaosd.evidence.fleet.judgement import Evidence, Profile, Running, judge_workloads
+from chaosd.evidence.fleet.report import Evidence, Profile, Running, judge_workloads
 from chaosd.evidence.fleet.rounds import Round
+from chaosd.evidence.weakness_table import DROPS_CONNECTIONS, IGNORES_SIGTERM, READY_TOO_EARLY
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision

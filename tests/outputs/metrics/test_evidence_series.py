@@ -4,8 +4,8 @@ from datetime import datetime, timedelta
 
 from msgspec.structs import replace
 
-from chaosd.evidence.fleet.judgement import Running, judge_workloads
-from chaosd.evidence.fleet.weeks import count_weeks
+from chaosd.evidence.fleet.report import Running, judge_workloads
+from chaosd.evidence.fleet.weekly_kills import count_weeks
 from chaosd.history.records import Kill
 from chaosd.ledger.ledger import UNKNOWN
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown

@@ -11,9 +11,9 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families 
 from prometheus_client.parser import text_string_to_metric_families as parse
 
 from chaosd.config.model import Action, Select, TargetKind
-from chaosd.evidence.fleet.judgement import Running, judge_workloads
+from chaosd.evidence.fleet.report import Running, judge_workloads
 from chaosd.evidence.fleet.rounds import Round
-from chaosd.evidence.fleet.weeks import count_weeks
+from chaosd.evidence.fleet.weekly_kills import count_weeks
 from chaosd.evidence.outcome import Outcome
 from chaosd.findings import Risks
 from chaosd.history.answer import newest_kills

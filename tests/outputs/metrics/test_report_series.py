@@ -7,13 +7,13 @@ from msgspec.structs import replace
 from prometheus_client.parser import text_string_to_metric_families as parse
 from prometheus_client.samples import Sample
 
-from chaosd.evidence.codes import DROPS_CONNECTIONS, LOSES_DATA
 from chaosd.evidence.fixes.patches import write_container_patch
 from chaosd.evidence.fleet.failure_kind_status import Outdated
 from chaosd.evidence.fleet.judged_workload import Judgement
-from chaosd.evidence.fleet.judgement import Evidence, Running, judge_workloads
 from chaosd.evidence.fleet.progress import Fixed, ServiceStatus, ToFix
+from chaosd.evidence.fleet.report import Evidence, Running, judge_workloads
 from chaosd.evidence.fleet.tally import Tally
+from chaosd.evidence.weakness_table import DROPS_CONNECTIONS, LOSES_DATA
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.outputs.metrics.exposition import encode
 from chaosd.outputs.metrics.overview_series import add_overview

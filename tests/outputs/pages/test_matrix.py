@@ -6,11 +6,11 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.evidence.codes import NOT_SERVED
 from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus
 from chaosd.evidence.fleet.judged_workload import NO_OWNER, Judgement
-from chaosd.evidence.fleet.judgement import Evidence, Running, judge_workloads
 from chaosd.evidence.fleet.progress import ToFix
+from chaosd.evidence.fleet.report import Evidence, Running, judge_workloads
+from chaosd.evidence.weakness_table import NOT_SERVED
 from chaosd.history.records import Kill
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision

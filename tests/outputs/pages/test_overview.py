@@ -5,14 +5,14 @@ import yaml
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.evidence.codes import WEAKNESSES
 from chaosd.evidence.fixes.patches import patch_settings
 from chaosd.evidence.fleet.obstacles import PHRASES, Unjudged
+from chaosd.evidence.weakness_table import WEAKNESSES
 from chaosd.history.old_records import upgrade_kill
 from chaosd.ledger.shown import Method, Weakness
 from chaosd.measure.freeze.readiness import suggest_probe
 from chaosd.measure.service.containers import Container
-from chaosd.measure.service.routes import Request
+from chaosd.measure.service.traffic_choice import Request
 from chaosd.outputs.pages.matrix import Selection, lay_out
 from chaosd.outputs.pages.page import text
 from chaosd.outputs.pages.trend import plot_weeks

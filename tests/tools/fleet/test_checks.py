@@ -5,7 +5,7 @@ from datetime import timedelta
 
 import pytest
 
-from chaosd.evidence.codes import DROPS_CONNECTIONS, STAYS_IN_SERVICE
+from chaosd.evidence.weakness_table import DROPS_CONNECTIONS, STAYS_IN_SERVICE
 from tools.fleet.checks import Truth
 from tools.fleet.hits import Hit
 from tools.fleet.services import Design, Service, Trait

@@ -7,8 +7,8 @@ from datetime import datetime, timedelta
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.evidence.codes import DROPS_CONNECTIONS
 from chaosd.evidence.fixes.patches import write_container_patch
+from chaosd.evidence.weakness_table import DROPS_CONNECTIONS
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
 from tests.evidence.dead_nodes import THIRD, died

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from chaosd.evidence.codes import LOSES_DATA
-from chaosd.evidence.fleet.judgement import Evidence
 from chaosd.evidence.fleet.progress import ServiceStatus, ToFix
+from chaosd.evidence.fleet.report import Evidence
+from chaosd.evidence.weakness_table import LOSES_DATA
 from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.metrics.exposition import encode
 from chaosd.outputs.pages.page import text

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from chaosd.config.model import BudgetMode, NodeRules
-from chaosd.evidence.wording.overall import sum_up_serving
+from chaosd.evidence.wording.serving_summary import sum_up_serving
 from chaosd.ledger.ledger import Result, Verdict
 from chaosd.ledger.shown import Served
 from chaosd.reasons import Code

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import override
 
 from chaosd.evidence.checks.all_pods import AllPodsCheck
-from chaosd.evidence.figures import NOT_TESTED
+from chaosd.evidence.service_figures import NOT_TESTED
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
 from chaosd.evidence.wording.checks.base import CheckWording

@@ -21,7 +21,7 @@ from typing import ClassVar
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.missing_check import explain_missing_check
-from chaosd.evidence.steps import Step
+from chaosd.evidence.next_steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
 from chaosd.ledger.shown import CheckCause

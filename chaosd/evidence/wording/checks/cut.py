@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from typing import override
 
 from chaosd.evidence.checks.cut import CutCheck
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.cut import cut_entries, describe_requests
 from chaosd.evidence.timeline.rows import Entry

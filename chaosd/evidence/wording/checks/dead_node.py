@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from chaosd.evidence.checks.dead_node import DeadNodeCheck
 from chaosd.evidence.checks.service import STEPS_TO_SEND_REQUESTS, step_past_proxy
 from chaosd.evidence.coverage import Basis
-from chaosd.evidence.figures import describe_tries, in_seconds
+from chaosd.evidence.service_figures import describe_tries, in_seconds
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, by_time, mark_moment, time_span
 from chaosd.evidence.wording.checks.base import REPEAT

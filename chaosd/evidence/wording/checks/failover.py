@@ -23,7 +23,7 @@ from chaosd.evidence.checks.failover import (
     failover_limit,
     seconds_leaderless,
 )
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import (
     Entry,

@@ -14,7 +14,7 @@ from typing import override
 
 from chaosd.evidence.checks.freeze import FreezeCheck
 from chaosd.evidence.checks.thaw import step_to_outlast
-from chaosd.evidence.figures import (
+from chaosd.evidence.service_figures import (
     NOT_TESTED,
     describe_failed,
     describe_frozen_pod,

@@ -13,8 +13,8 @@ from typing import override
 
 from chaosd.evidence.checks.additional import Effect
 from chaosd.evidence.checks.front_door import FrontDoorCheck
-from chaosd.evidence.figures import describe_failed
-from chaosd.evidence.steps import Step
+from chaosd.evidence.next_steps import Step
+from chaosd.evidence.service_figures import describe_failed
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, Tone, Unmeasured, time_span
 from chaosd.evidence.wording.checks.base import CHECK_CPU, AdditionalWording

@@ -15,9 +15,10 @@ from typing import override
 
 from chaosd.actions import facts_of
 from chaosd.evidence.checks.service import STEPS_TO_SEND_REQUESTS, ServingCheck, step_past_proxy
-from chaosd.evidence.codes import CUTS_REQUESTS, facts_of_weakness
 from chaosd.evidence.coverage import Basis
-from chaosd.evidence.figures import (
+from chaosd.evidence.limits import CRASH_LIMIT_SECONDS, EVICTION_LIMIT_SECONDS
+from chaosd.evidence.next_steps import Step
+from chaosd.evidence.service_figures import (
     NOT_TESTED,
     describe_endpoints,
     describe_excused,
@@ -25,13 +26,12 @@ from chaosd.evidence.figures import (
     describe_tries,
     name_health_check,
 )
-from chaosd.evidence.limits import CRASH_LIMIT_SECONDS, EVICTION_LIMIT_SECONDS
-from chaosd.evidence.steps import Step
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
 from chaosd.evidence.timeline.service import ServiceRows
+from chaosd.evidence.weakness_table import CUTS_REQUESTS, facts_of_weakness
 from chaosd.evidence.wording.checks.base import CheckWording
-from chaosd.evidence.workers import explain_why_worker
+from chaosd.evidence.worker_figures import explain_why_worker
 from chaosd.ledger.proxied import Reach
 from chaosd.ledger.shown import CheckCause, Method, Routing, Served
 from chaosd.ledger.witnessed import Witnessed

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import override
 
 from chaosd.evidence.checks.additional import Effect
-from chaosd.evidence.checks.traffic import RealTrafficCheck
+from chaosd.evidence.checks.real_traffic import RealTrafficCheck
 from chaosd.evidence.timeline.context import TimelineContext
 from chaosd.evidence.timeline.rows import Entry
 from chaosd.evidence.wording.checks.base import AdditionalWording

@@ -5,8 +5,8 @@ In a cut, chaosd drops the pod's packets to one ``dependency``, such as its data
 seen, and a suggested fix. Both come from calls that wait too long, so both fixes name timeouts.
 """
 
-from chaosd.evidence.codes import HANGS_WHILE_READY, LIVENESS_NEEDS_DEPENDENCY
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
+from chaosd.evidence.weakness_table import HANGS_WHILE_READY, LIVENESS_NEEDS_DEPENDENCY
 from chaosd.ledger.shown import Weakness
 
 

@@ -1,12 +1,13 @@
 """Sentences for the weakness that a freeze can show: a pod that hangs stays in its Service.
 
 In a freeze, chaosd stops the processes of one container. Its readiness probe should then fail, and
-take the pod out of the Service within the policy's tolerance. :mod:`chaosd.measure.freeze.check`
-decides whether it did. A weakness has a code, what was seen, and a suggested fix.
+take the pod out of the Service within the policy's tolerance.
+:mod:`chaosd.measure.freeze.time_in_service` decides whether it did. A weakness has a code, what was
+seen, and a suggested fix.
 """
 
-from chaosd.evidence.codes import STAYS_IN_SERVICE
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
+from chaosd.evidence.weakness_table import STAYS_IN_SERVICE
 from chaosd.ledger.shown import FrozenPod, Weakness
 
 

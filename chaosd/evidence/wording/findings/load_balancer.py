@@ -6,7 +6,11 @@ stopped. A preStop sleep keeps the pod serving until the balancer has let go.
 was seen, and a suggested fix. ``result.route`` names the balancer, as in "Ingress web".
 """
 
-from chaosd.evidence.codes import BALANCER_OUTLASTS_SLEEP, DROPS_CONNECTIONS, READY_TOO_EARLY
+from chaosd.evidence.weakness_table import (
+    BALANCER_OUTLASTS_SLEEP,
+    DROPS_CONNECTIONS,
+    READY_TOO_EARLY,
+)
 from chaosd.ledger.shown import DoorResult, Weakness
 from chaosd.text import several
 

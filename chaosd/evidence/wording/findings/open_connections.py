@@ -5,8 +5,12 @@ happens on it whether the workload has a weakness. This module only words the ``
 stable code, what was seen, and the suggested fix. Users read those in the kill's result.
 """
 
-from chaosd.evidence.codes import CLOSES_WITHOUT_GOAWAY, CUTS_REQUESTS, PROXY_KEEPS_CONNECTIONS
-from chaosd.evidence.figures import in_seconds
+from chaosd.evidence.service_figures import in_seconds
+from chaosd.evidence.weakness_table import (
+    CLOSES_WITHOUT_GOAWAY,
+    CUTS_REQUESTS,
+    PROXY_KEEPS_CONNECTIONS,
+)
 from chaosd.ledger.shown import Weakness
 
 

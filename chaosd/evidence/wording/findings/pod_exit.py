@@ -7,8 +7,8 @@ does more than sleep, so that its duration is unknown. ``grace`` and ``sleep`` a
 the pod's grace period and of a preStop sleep.
 """
 
-from chaosd.evidence.codes import DROPS_WORK, IGNORES_SIGTERM, PRE_STOP_USES_GRACE_PERIOD
 from chaosd.evidence.fixes.patches import with_note
+from chaosd.evidence.weakness_table import DROPS_WORK, IGNORES_SIGTERM, PRE_STOP_USES_GRACE_PERIOD
 from chaosd.ledger.shown import Weakness
 from chaosd.ledger.worker import SIGKILLED, SIGTERMED
 
