@@ -138,25 +138,37 @@ class RealTraffic:
         self, intent_id: str, services: Sequence[HitService], server: Prometheus, sampled_at: float
     ) -> None:
         """Store each workload's counts, or why there are none. ``sampled_at`` is a boot time."""
-        # Each workload gets an entry even if nothing counts it, because that ends the wait.
-        traffic = {str(service.workload): Counted() for service in services}
         with closing(Client()) as client:
-            try:
-                namesakes = Namesakes(self._api, Store(client, server))
-                targets = []
-                for service in services:
-                    namespace = service.workload.namespace
-                    counters = namesakes.find_counters(namespace, service.name, service.port_names)
-                    if counters:
-                        targets.append(_Target(service, counters, sampled_at - service.hit_at))
-                traffic |= self._wait_and_count(intent_id, targets, client, server)
-            except (InDoubtError, CallFailed) as error:
-                is_doubt = isinstance(error, InDoubtError)
-                why = str(error) if is_doubt else "chaosd could not query Prometheus"
-                traffic = dict.fromkeys(traffic, Counted((SourceCounts("Prometheus", why=why),)))
+            traffic = self._count(intent_id, services, client, server, sampled_at)
         # Afterwards, the result has been published without the counts, and must not change.
         if self._clock.boot() < sampled_at + _MAX_WAIT_SECONDS:
             self._process.showed(intent_id, Shown(traffic=traffic))
+
+    def _count(
+        self,
+        intent_id: str,
+        services: Sequence[HitService],
+        client: Client,
+        server: Prometheus,
+        sampled_at: float,
+    ) -> dict[str, Counted]:
+        """Return each workload's counts, or why there are none."""
+        # Each workload gets an entry even if nothing counts it, because that ends the wait.
+        traffic = {str(service.workload): Counted() for service in services}
+        try:
+            namesakes = Namesakes(self._api, Store(client, server))
+            targets = []
+            for service in services:
+                namespace = service.workload.namespace
+                counters = namesakes.find_counters(namespace, service.name, service.port_names)
+                if counters:
+                    targets.append(_Target(service, counters, sampled_at - service.hit_at))
+            traffic |= self._wait_and_count(intent_id, targets, client, server)
+        except (InDoubtError, CallFailed) as error:
+            is_doubt = isinstance(error, InDoubtError)
+            why = str(error) if is_doubt else "chaosd could not query Prometheus"
+            traffic = dict.fromkeys(traffic, Counted((SourceCounts("Prometheus", why=why),)))
+        return traffic
 
     def _wait_and_count(
         self, intent_id: str, targets: Sequence[_Target], client: Client, server: Prometheus
