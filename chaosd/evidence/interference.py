@@ -4,7 +4,8 @@ People deploy, scale and delete while chaosd measures, and a kill's record has e
 For example, a rollout begins 4 s after an eviction, and test requests fail from 6 s on. Then
 :func:`find_interference` returns the rollout, and the kill is INCONCLUSIVE. Had the failures passed
 their limit by 3 s, they would be the workload's own, although their figures may then include the
-change's outage. A pass stands, and so do lost data and a caller that stayed on a frozen pod.
+change's outage. Lost data stands, and so does a caller that stayed on a frozen pod. A pass stands
+unless a scale-down removed the new pod.
 
 The input is a workload's ``Measurement``: its main check, any additional checks, and its *witness*
 (the owner's own test client). All times are seconds since the kill began.

@@ -23,7 +23,8 @@ class Outcome(StrEnum):
     SURVIVED = "survived"
     """The workload recovered, and passed a test of what its users get."""
     RECOVERED = "recovered"
-    """The workload recovered, and failed no test, but none could show what its users get."""
+    """The workload recovered, and failed no test. But none could show what its users get, or one
+    saw harm that it can't blame on the workload."""
     UNMEASURED = "unmeasured"
     """The workload recovered, but the measurement that should say more is missing or invalid."""
     FAILED = "failed"

@@ -274,7 +274,9 @@ def find_unanswered(counts: SourceCounts, allowed_seconds: float) -> Reading | N
 
 def is_clearly_worse(requests: Requests, usual_share: float) -> bool:
     """Whether some requests had at least 5 errors, and clearly over three times the usual share."""
+    if requests.errors < _MIN_ERRORS:
+        return False
     expected = requests.total * usual_share
     # The root is the standard deviation of the expected errors. Three of those allow for chance.
     limit = 3 * expected + 3 * math.sqrt(expected)
-    return requests.errors >= _MIN_ERRORS and requests.errors > limit
+    return requests.errors > limit

@@ -205,7 +205,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
 
     @property
     def is_decided(self) -> bool:
-        """Whether the workload failed, or passed all its checks. Either ends an old failure."""
+        """Whether the workload failed, or passed all its checks."""
         is_measured = self.measurement.served is not Served.NOT_MEASURED
         return self.failed or (self.recovered and is_measured)
 

@@ -1,8 +1,8 @@
 """Choose which workload a policy with ``draw: evidence`` tests next.
 
 By chance alone, some of 300 services would wait months for a test, and a team that has just made a
-fix would wait as long to see it confirmed. So the workloads take turns: the untested first, then
-the oldest tests. One kill in three may skip the queue, to retest a possible fix.
+fix would wait as long to see it confirmed. So the workloads take turns: overdue ones first, then
+new ones, then the oldest tests. One kill in three may skip the queue, to retest a possible fix.
 
 For example, web dropped connections last week, and has a new preStop hook today. It goes first.
 Next comes cart, which was never tested, and then api, whose last test is a month old.
@@ -204,7 +204,7 @@ class Turns:
     def place(
         self, workload: str, revision: Revision, created: datetime | None = None
     ) -> tuple[int, float]:
-        """Return a workload's sort key: the untested come first, then the oldest tests."""
+        """Return a workload's sort key: first overdue ones, then new ones, then the oldest test."""
         last = self._state_of(workload).last_turn
         if last is None:
             # New workloads come last among the untested. Preview environments come and go all day,

@@ -6,9 +6,9 @@ until it is stopped, and collects the samples from which the Service check decid
 workload kept serving.
 
 What fails a request depends on the ``Request``. If it is ``strict``, the workload's owner has named
-its path, and a 4xx or 5xx is a failure. Otherwise it is a health check, and any answer of the
-application will do. If it ``is_proxied``, the errors of the proxy in front of the application are
-failures too.
+its path, and a 4xx or 5xx other than 429 is a failure. Otherwise it is a health check, and any
+answer of the application will do. If it ``is_proxied``, the errors of the proxy in front of the
+application are failures too.
 """
 
 import errno

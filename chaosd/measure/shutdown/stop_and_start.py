@@ -377,7 +377,8 @@ def _check_start(timeline: Timeline, ready_at: float, request: Request | None) -
     if not timeline.has_successor_served:
         return Undecided(READY_TOO_EARLY, "its new pod was not seen to serve")
     serves = "answered without an error" if request else "accepted connections"
-    # Only a refusal comes from the pod itself: the network may need a while to reach a new one.
+    # Only a refusal, an error status or an overload comes from the pod itself. Other failures
+    # don't count, because the network may need a while to reach a new pod.
     if (early := timeline.seconds_ready_too_early(turned_away=True)) >= _MIN_NOTICEABLE:
         # Its fix depends on the pod, and is added later.
         return Weakness(READY_TOO_EARLY, f"a new pod was Ready {early:.0f} s before it {serves}")

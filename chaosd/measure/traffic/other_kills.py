@@ -29,7 +29,7 @@ from chaosd.measure.traffic.allowance import unavoidable_seconds
 MAY_HAVE_HIT = (None, Result.KILLED, Result.UNCLEAR)
 """The statuses of a kill that has reached its victim, or may have. None: it is still under way."""
 _SCRAPE_DELAY = timedelta(minutes=1)
-"""Errors reach Prometheus up to this much later."""
+"""Errors usually reach Prometheus within this time."""
 
 
 def with_other_kills(
@@ -74,7 +74,7 @@ def _may_have_caused_errors(other: Intent, intent: Intent, began: float, ended: 
         return False
     # Only a kill that should cost no errors, and was survived, is ruled out. Calm real traffic
     # wouldn't be enough: callers in the cluster bypass a gateway.
-    return unavoidable_seconds(other) > 0 or assess_intent(other).outcome is not Outcome.SURVIVED
+    return unavoidable_seconds(other) != 0 or assess_intent(other).outcome is not Outcome.SURVIVED
 
 
 def is_mixed_with_another_kill(intent: Intent, workload: str, others: Iterable[Intent]) -> bool:
