@@ -8,10 +8,13 @@ two evictions of an unchanged workload:
     failure, pass          needs a fix       waits               evicts again
     pass, not measured     passed            waits               evicts again
 
+The second row has one exception in the report: see :func:`has_doubtful_timeouts`.
+
 The report and ``after`` must not take luck for a fix. They end a failure only after the change that
 its fix needs, which ``Finding.is_fixed_in`` decides. The other rules are in this module, so that a
 change to one is made in sight of the others. Each takes ``later``, which is what the newer kill
-proved of the workload. ``progress`` asks them for the report, and ``selection`` for the policies.
+proved of the workload. :mod:`chaosd.evidence.fleet.progress` applies them for the report, and
+:mod:`chaosd.evidence.selection.past_kills` for the policies.
 """
 
 from chaosd.evidence.fleet.finding import Finding
@@ -42,12 +45,19 @@ def has_doubtful_timeouts(later: WorkloadAssessment) -> bool:
 
 def decides_after(later: WorkloadAssessment) -> bool:
     """Whether ``after`` goes by this kill, instead of earlier ones of its kind."""
-    # "Conclusive" includes a kill that wasn't measured: in doubt, chaosd causes no harsher failure.
+    # A kill is conclusive unless its recovery is pending, something else happened to the workload,
+    # or it is unknown whether chaosd hit it. So a kill that wasn't measured counts too: in doubt,
+    # chaosd causes no harsher failure.
     return later.outcome.is_conclusive or withdraws_pass(later)
 
 
 def may_end_sparing(later: WorkloadAssessment) -> bool:
-    """Whether a kill has a clear result without a failure. Only such a kill can end sparing."""
+    """Whether a kill has a clear result, and no failure that the workload's owner has to fix.
+
+    Only such a kill can end sparing. Unlike in :func:`decides_after`, a kill that wasn't measured
+    doesn't count. A failure is not the owner's if its only cause is a real client that stayed on a
+    frozen pod.
+    """
     return later.is_decided and not later.has_own_failure
 
 

@@ -5,8 +5,10 @@ Service during an eviction. But its users come through a load balancer, which ch
 and which may have kept sending to the old pod. The report's overview counts web under "Passed, but
 not fully tested". Its status stays the same.
 
-The input is the service's entry in the report. It has a *tally* for each kind of failure, with the
-*blind spots* of the newest measured kill. Only two kinds of blind spot get a line in the overview.
+The input is the service's entry in the report. Its ``by_action`` has a *tally* for each kind of
+failure (an *action*), with the *blind spots* of the newest measured kill. The overview has two
+lines for them: one for load balancers, and one for *callers*, the service's real clients. Other
+blind spots get none.
 """
 
 from collections.abc import Iterable, Iterator
@@ -44,7 +46,8 @@ def find_unseen(service: Judgement) -> Iterator[Unseen]:
         yield Unseen.BALANCER
     # The loss of a leader or of all pods must fail clients, so it doesn't matter who observed them.
     judged = (tally for tally in service.by_action if not tally.action.costs_an_outage)
-    # The last kill of some kind checked no clients, or a freeze couldn't judge open gRPC channels.
+    # The last kill of some kind checked no clients, or couldn't judge those that keep a connection
+    # open, such as a gRPC channel to a frozen (paused) pod.
     if _has_spot(judged, BlindSpotKind.CALLERS, BlindSpotKind.OPEN_CHANNELS):
         yield Unseen.CALLERS
 

@@ -20,9 +20,10 @@ def count_moved(drain: PartialDrain, moved: int) -> str:
 
 def describe_moves(kill: Kill, drain: PartialDrain) -> str:
     """Say in a phrase what a partial drain did. A pod has moved once it is Ready elsewhere."""
-    # `others` has the evicted pods by workload. An unclear kill may have evicted none.
+    # The victim is the node, and `others` has the evicted pods by workload. If the kill is
+    # `unclear`, it is unknown whether chaosd caused it, so no pod counts.
     evicted = 0 if kill.unclear else sum(map(len, kill.others.values()))
-    # If nobody recorded what became of the pods, all evicted ones count as moved.
+    # `node_pods` records what became of the pods. Without it, all evicted ones count as moved.
     moved = sum(kill.fate_of(name).moved for name in kill.others) if kill.node_pods else evicted
     if moved >= evicted:
         return f"moved {count_moved(drain, evicted)}"

@@ -4,9 +4,9 @@ That is the field ``serving`` of the status and the log, and the "Result" in a k
 drain hits many workloads, so the phrase names the worst, and counts those with the same result. For
 example: "shop/Deployment/cart (and 2 more workloads): did not keep serving: ...".
 
-It goes by the measurements alone: chaosd's *checks*, such as test requests to the Service, and any
-*witness*, the owner's own test client. It needs no *verdict* on whether the pods are Ready again,
-because the measurements may be stored first.
+The phrase goes by the measurements alone: chaosd's *checks*, such as test requests to the Service,
+and any *witness*, the owner's own test client. It needs no *verdict* on whether the pods are Ready
+again, because the measurements may be stored first.
 """
 
 from collections.abc import Collection
@@ -30,13 +30,15 @@ from chaosd.text import several
 def sum_up_serving(intent: Intent) -> tuple[Served, str]:
     """Return the worst result of an intent (a kill's entry in the ledger), and a phrase for it.
 
-    The result is ``yes`` only if the measurements are enough to have survived.
+    The result is ``yes`` only if each workload passed a test of what its users get. It is ``no``,
+    whatever the phrase says, if a workload lost all its pods at once and didn't recover.
     """
     kind = kind_of_failure(intent)
-    # Of an intent that is over, only `taken` still names every workload.
+    # `struck` is derived from the intent's steps, and a closed intent keeps only some of those.
+    # `taken` is stored when it closes, but may lack the victim's own workload.
     workloads = dict.fromkeys((*intent.struck, *intent.taken))
     served, text = _sum_up(kind, {name: checks_of_intent(intent, name) for name in workloads})
-    # The check for the loss of all pods can't fail, so there the recovery decides.
+    # The loss of all pods must cause an outage, so its check always passes. The recovery decides.
     stayed_down = kind.extent is Extent.ALL and intent.verdict is Verdict.NOT_RECOVERED
     return Served.NO if stayed_down else served, text
 
@@ -48,10 +50,13 @@ def describe_serving(kill: Kill) -> str:
 
 def _sum_up(kind: FailureKind, checks: dict[str, tuple[Check, ...]]) -> tuple[Served, str]:
     """Return the worst result among the workloads, given their checks, and a phrase for it."""
+    # `weigh` combines a workload's checks and its witness into one result.
     measured = {
         workload: weigh(checks[workload])
         for workload in checks
-        # A node has no callers. A leader of the control plane is judged by its failover.
+        # Skip what has no namespace, such as a node: it has no callers. But a leader of the control
+        # plane is judged by its failover, and etcd or an API server by test reads of the API. All
+        # checks of a workload share one `shown`, so the first will do.
         if WorkloadKey.parse(workload).namespace
         or kind.extent is Extent.LEADER
         or checks[workload][0].shown.kubernetes_api
@@ -66,7 +71,8 @@ def _sum_up(kind: FailureKind, checks: dict[str, tuple[Check, ...]]) -> tuple[Se
         return Served.NOT_MEASURED, f"{whose}not judged: {'; '.join(clauses)}"
     served = worst.served
     figures = describe_measurement(worst)
-    # A health check or connections can pass without showing that users were served.
+    # A pass doesn't show that users were served if chaosd only called a health check, or only
+    # opened connections.
     if served is Served.YES and not all(map(has_survived, measured.values())):
         served = Served.NOT_MEASURED
     if len(measured) == 1:

@@ -9,7 +9,7 @@ reports statuses and raises errors. Its callers decide what counts as a failure.
 import ssl
 from contextlib import suppress
 
-# Not lazy: an import in the middle of a kill would delay its samples.
+# No `lazy` keyword here: an import in the middle of a kill would delay its samples.
 from h2 import events
 from h2.connection import H2Connection
 from h2.exceptions import H2Error
@@ -35,7 +35,7 @@ class GoAway(Exception):
 class Channel(Wire):
     """An HTTP/2 connection to a gRPC server. All methods can raise OSError and GoAway.
 
-    ``host`` is the name that calls and the TLS handshake ask for.
+    ``BadAnswer`` is an OSError. ``host`` is the name that calls and the TLS handshake ask for.
     """
 
     protocol = "h2"
@@ -66,7 +66,8 @@ class Channel(Wire):
     def check_health(self, deadline: Deadline) -> int:
         """Make one health call, return its HTTP status, and set ``grpc_status`` and ``headers``.
 
-        The gRPC status only tells a proxy's answers apart: "unimplemented" is an answer too.
+        Callers use the gRPC status to tell a proxy's error, such as "unavailable", from the
+        application's answer, such as "unimplemented". The reported health isn't read.
         """
         self._send_call(deadline)
         status = b""

@@ -56,7 +56,8 @@ class ListedRoute:
     """A route that the configuration allows chaosd to call.
 
     Requests go on only while the route, the Service and the owner's consent stay the same.
-    ``destination`` watches the last two.
+    ``destination`` watches the last two. The *consent* says which of the workload's pods have opted
+    in to traffic from chaosd.
     """
 
     def __init__(
@@ -68,6 +69,7 @@ class ListedRoute:
         self._clock = clock
         self._found: FoundDoor | None = None
         # When the routes of the workload's namespace, and of all namespaces, were last read.
+        # These are times of `clock.boot()`: seconds that never jump.
         self._namespace_read_at = self._cluster_read_at = -math.inf
 
     def find(self) -> FoundDoor | None:
@@ -76,7 +78,8 @@ class ListedRoute:
         return self._found
 
     def may_connect(self, address: str) -> bool:
-        # A pod's IP shows whether this is the sandbox, where loopback addresses are allowed.
+        # A loopback address is allowed only if the pods have one too, as in the sandbox (chaosd's
+        # simulated cluster).
         pods = self._destination.pods.values()
         return may_connect(address, next((pod.status.pod_ip for pod in pods if pod.ips), ""))
 
@@ -97,7 +100,11 @@ class ListedRoute:
         return destination.pods
 
     def _reread_route(self) -> None:
-        """Search for the door again if that is due, and raise NotChecked if it has changed."""
+        """Search for the door again if that is due, and raise NotChecked if it has changed.
+
+        If the changed route may not be called, as when its new host isn't listed, the search itself
+        raises NotChecked, with its own reason.
+        """
         now = self._clock.boot()
         if self._found is None or now < self._namespace_read_at + _REREAD_NAMESPACE_SECONDS:
             return
@@ -130,6 +137,7 @@ class GivenUrl:
         self._pods = self._read_pods()
 
     def find(self) -> FoundDoor:
+        # None: chaosd doesn't search for other balancers of the same pods.
         return FoundDoor(parse_url(self._url), None)
 
     def may_connect(self, address: str) -> bool:  # noqa: ARG002 - its user has chosen it
@@ -141,6 +149,7 @@ class GivenUrl:
         return self._pods
 
     def _read_pods(self) -> dict[str, Pod]:
+        # The consent comes with all of the workload's current pods. Only those are needed here.
         return {pod.uid: pod for pod in self._subject.read_consent().pods if not pod.finished}
 
     def is_permitted(self) -> bool:

@@ -4,6 +4,8 @@ These are Ingresses, LoadBalancer Services, and Gateway API's HTTPRoutes and Gat
 them to find the load balancer in front of a workload, and sends test requests through it while it
 evicts a pod. Nothing is decided here. Each class mirrors a part of an object, with only the fields
 that chaosd reads, under Kubernetes' names in snake case. An object's parts come before it.
+
+``Record`` maps those names to the API's camel case. ``Object`` is a ``Record`` with metadata.
 """
 
 from chaosd.k8s.meta import Object, Record
@@ -137,6 +139,7 @@ class RouteMatch(Record, frozen=True):
 
     path: PathMatch = PathMatch()
     method: str = "GET"
+    """A match without a method takes all. chaosd only asks whether it takes a GET."""
     headers: tuple[Record, ...] | None = None
     query_params: tuple[Record, ...] | None = None
 

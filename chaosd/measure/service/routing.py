@@ -1,8 +1,11 @@
 """Finds the settings of a pod's Services under which a plain Service's pass would mislead.
 
 For example, with ``internalTrafficPolicy: Local``, callers reach only the pods on their own node.
-A second, plain Service answers every test request while those callers get nothing. So the check
-looks at all Services that lead to the pod, whichever one it calls.
+A second Service without that setting (a *plain* one) answers every test request while those callers
+get nothing. So when chaosd chooses the Service to test, it looks at all that lead to the pod.
+
+``lists_pod`` says whether the Service's EndpointSlices name the pod. Such a Service leads to the
+pod even without a matching selector.
 """
 
 from chaosd.k8s.balancers import has_balancer
@@ -30,6 +33,7 @@ def has_sessions(service: Service) -> bool:
 
 def balances(service: Service, pod: Pod, *, lists_pod: bool) -> bool:
     """Whether a Service has a load balancer, and leads to the pod."""
+    # Besides the type LoadBalancer, some annotations of AWS and GKE show a balancer.
     if not has_balancer(service, service.spec.type):
         return False
     selector = service.spec.selector

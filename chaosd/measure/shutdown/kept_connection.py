@@ -1,10 +1,11 @@
-"""Sums up what a client that stayed connected to a killed pod got for its requests. Pure.
+"""Sums up what a client that stayed connected to a killed pod got for its requests. Does no I/O.
 
 During an eviction or a crash, chaosd sends request after request on one open connection to the
 victim, as a client with a pool does. That is the *kept connection*. :func:`record_calls` reduces
-its requests to a few figures, which are stored with the kill. They count every answer other than a
-2xx, whoever sent it, and :mod:`chaosd.evidence.checks.kept_connection` later decides whether that
-fails the kill. For a crash, :func:`evaluate_crash` also looks for the weakness
+its requests to a few figures, which are stored with the kill. A request without a 2xx counts as
+failed, unless it is *excused*: a stopping application is known to have answered it with 503 on its
+readiness path. :mod:`chaosd.evidence.checks.kept_connection` later decides whether the failures
+fail the kill. For a crash, :func:`evaluate_crash` also looks for the weakness
 ``proxyKeepsConnections``.
 """
 
@@ -35,6 +36,7 @@ def record_calls(
     """
     if calls.baseline_problem(sent):
         return None
+    # `since` shifts all times so that the kill is at 0.
     during = [call for call in calls.since(sent).samples if call.at >= 0]
     # An excused call got such a 503, and the application itself is known to have sent it.
     failed = [call for call in during if not (call.is_served or call.is_excused)]
@@ -51,8 +53,9 @@ def record_calls(
         error=longest_run[0].describe(),
         proxy_errors=_as_burst(_find_longest_run(proxy_errors)) if proxy_errors else None,
         own_errors=_as_burst(own_errors) if own_errors else None,
-        # chaosd gave up on the last request, so nobody knows when the failures ended.
+        # `ended` is inf if chaosd gave up on a request. Then nobody knows when the failures ended.
         has_hung=calls.ended == math.inf and failed[-1] is during[-1],
+        # Such 503s weren't excused, because it is unknown whether the application sent them.
         may_be_unready=is_readiness_path and bool(answers) and all(map(may_say_unready, answers)),
     )
 
@@ -64,6 +67,7 @@ def _find_last_server_errors(calls: Sequence[Sample]) -> list[Sample]:
         if call.is_served:
             break
         is_server_error = (call.status or 0) >= HTTPStatus.INTERNAL_SERVER_ERROR
+        # `error` says why a call counts as failed. It is empty for a 5xx that doesn't count.
         if call.error and is_server_error and not call.is_from_proxy:
             errors.append(call)
     return errors[::-1]
@@ -85,6 +89,9 @@ def evaluate_crash(calls: Calls, sent: float, proxy: str | None) -> Shown:
 
     ``proxy`` is None if the weakness doesn't apply, as when another container than the application
     was crashed. The errors are then only recorded.
+
+    The result has the figures of :func:`record_calls`. It lists the weakness under ``weaknesses``
+    if it was found, under ``passed`` if it was ruled out, and otherwise not at all.
     """
     kept = record_calls(calls, sent)
     if kept is None or kept.failures is None or proxy is None:
@@ -94,6 +101,7 @@ def evaluate_crash(calls: Calls, sent: float, proxy: str | None) -> Shown:
         return Shown((weakness,), kept=kept)
     # Only a proxy that closed the connection passes. A quick restart rules out nothing: after the
     # next crash, the kubelet waits for 10 s.
+    # `ended` is when the client had no connection left: None if it still has one, inf if unknown.
     has_let_go = calls.ended not in (None, math.inf) and not calls.samples[-1].is_served
     if has_let_go and kept.failures.seconds < CRASH_LIMIT_SECONDS:
         seen = f"container {proxy} closed the connection when the application was down"

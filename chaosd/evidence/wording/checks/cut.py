@@ -3,7 +3,7 @@
 In a *cut*, chaosd drops one pod's traffic to a dependency, such as its database, for a set time
 (the *hold*). Failures during the cut are expected. ``CutCheck`` judges only whether the pod is well
 again soon afterwards, so the words keep the two apart. Results, the report and the kill's page get
-them through ``CheckWording``, the interface that all wordings share.
+them through ``CheckWording``, the interface that all wordings share. A cut is recorded as a kill.
 
 For example: "chaosd blocked the pod's traffic to db. ... The pod was Ready 2.0 s after the cut
 ended".
@@ -24,11 +24,14 @@ from chaosd.text import as_sentence, several
 
 
 class CutWording(CheckWording[CutCheck]):
-    """The words for a cut."""
+    """The words for a cut.
+
+    ``check.shown`` has what was recorded, and ``check.result`` says whether that is a pass.
+    """
 
     measures = "reconnecting"
     tells_recovery = False  # the recovery time includes the hold
-    needs_subject = True
+    needs_subject = True  # `missing_outcome` begins with a verb, so a clause needs "it" in front
 
     @property
     def _dependency(self) -> str:
@@ -36,14 +39,21 @@ class CutWording(CheckWording[CutCheck]):
 
     @override
     def outcome(self, *, is_proof: bool) -> str:
-        """Give the result in a phrase that follows the workload's name."""
+        """Give the result in a phrase that follows the workload's name.
+
+        Only for a cut that passed or failed: any other gets :attr:`missing_outcome`. ``is_proof``
+        would allow the claim that users were served, which this phrase never makes.
+        """
         if self.check.result.served is Served.NO:
             return f"stayed broken after the cut from {self._dependency}"
         return "recovered"
 
     @override
     def cost(self, *, in_full: bool = False) -> str:
-        """Say whether and when the pod was well again. ``in_full`` is the report's form."""
+        """Give the cut's figures: whether and when the pod was well again.
+
+        ``in_full`` is the report's form.
+        """
         check, pod = self.check, self.check.shown.cut_pod
         blocked = f"chaosd blocked the pod's traffic to {self._dependency}"
         if check.result.served is Served.NO:
@@ -122,6 +132,7 @@ class CutWording(CheckWording[CutCheck]):
         if self.check.result.cause is not CheckCause.NO_PACKETS:
             return super().step_to_measure
         # The cut dropped nothing: it names the wrong dependency, or the pod didn't call it.
+        # A check path needs a port that speaks HTTP/1.1. Without one, the pod must serve it first.
         if self.check.result.lacks_http:
             return f"correct chaosd.io/cut, or {self.check.step_to_path}"
         path = f"a path that needs {self._dependency}"
