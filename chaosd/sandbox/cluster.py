@@ -65,7 +65,7 @@ class Cluster:
         self.rng = random.Random(f"sandbox/{seed}")
         self.resources: dict[str, Resource] = {kind.id: kind for kind in BUILTIN}
         """The kinds that are served; more may be added."""
-        self.version = "v1.36.3"
+        self.version = "v1.37.4"
         self.freezer = Freezer()
         self.cuts: dict[str, Cut] = {}  # every cut so far, by the UID of its helper pod
         self.witnesses: dict[str, Witness] = {}

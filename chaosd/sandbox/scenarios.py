@@ -74,7 +74,7 @@ def node(
             "addresses": [{"type": "InternalIP", "address": address}],
             "nodeInfo": {
                 "bootID": cluster.new_uid(),
-                "kubeletVersion": "v1.36.3",
+                "kubeletVersion": "v1.37.4",
                 "operatingSystem": "linux",
             },
         },

@@ -41,7 +41,7 @@ def static_pod(
     annotations = {"kubernetes.io/config.mirror": cluster.new_uid()}
     if component in COMPONENTS and component != API_SERVER:
         annotations[LEASE] = component
-    container: Json = {"name": component, "image": f"sandbox/{component}:v1.36.3"}
+    container: Json = {"name": component, "image": f"sandbox/{component}:v1.37.4"}
     if component == API_SERVER:
         container["readinessProbe"] = {"tcpSocket": {"port": 6443}, "periodSeconds": 1}
     pod = {

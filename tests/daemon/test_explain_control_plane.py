@@ -95,7 +95,7 @@ CHANGES: dict[str, tuple[Change, Code]] = {
         ),
         Code.STATUS_STALE,
     ),
-    "upgrade": (container("kube-scheduler-cp-1", image="kube-scheduler:v1.37.0"), Code.ROLLOUT),
+    "upgrade": (container("kube-scheduler-cp-1", image="kube-scheduler:v1.38.0"), Code.ROLLOUT),
     "etcd inside": (container(API_SERVER, command=["etcd"]), Code.LOOKS_LIKE_ETCD),
 }
 
@@ -113,7 +113,7 @@ def test_a_fault_or_a_veto_spares_the_component(name: str) -> None:
 
 def test_only_the_instance_on_a_node_that_opted_in_can_be_the_victim() -> None:
     scene = plane()
-    container(OTHER, image="mirror:5000/kube-apiserver-arm64:v1.36.3@sha256:1")(scene.cluster)
+    container(OTHER, image="mirror:5000/kube-apiserver-arm64:v1.37.4@sha256:1")(scene.cluster)
     component = explained(scene, "ControlPlane/kube-apiserver")
     assert component.victims == (f"{SYSTEM}/{API_SERVER}",)
     assert [reason.code for reason in component.pods[1].reasons] == [Code.NOT_OPTED_IN]
