@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Builds and publishes a release. The workflow `Release` calls it. All but `files` need Docker.
+# All but `image` need the Helm that tests the chart, which `tools/build.sh deploy` builds.
 #
 #   tools/release.sh files TAG FOLDER   writes the wheel, the chart and the notes there
 #   tools/release.sh image TAG ARCH     builds and pushes the image for one architecture
@@ -47,6 +48,9 @@ if [ -z "$notes" ] && [ $# -eq 1 ]; then
   notes=$(read_section Unreleased)
 fi
 [[ $notes =~ [^[:space:]] ]] || fail "CHANGELOG.md has no section ## [$version]"
+
+[ "$1" = image ] || [ -x .tools/bin/helm ] || fail "Helm is missing. To build it, run: tools/build.sh deploy"
+helm() { .tools/bin/helm "$@"; }
 
 work=$(mktemp -d)
 builder=

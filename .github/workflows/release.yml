@@ -40,6 +40,12 @@ jobs:
       - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
         with:
           python-version: "3.15"
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with:
+          go-version: "1.27"
+          cache: false # a release trusts nothing that another job has written
+      - name: Build the Helm that the tests use
+        run: tools/build.sh deploy
       - name: Release to a temporary registry on the runner
         env:
           TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
@@ -85,6 +91,12 @@ jobs:
       - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
         with:
           python-version: "3.15"
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with:
+          go-version: "1.27"
+          cache: false # a release trusts nothing that another job has written
+      - name: Build the Helm that the tests use
+        run: tools/build.sh deploy
       - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
       - name: Join the images, publish the chart, sign both
         id: publish

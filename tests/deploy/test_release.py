@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.deploy.tools import IMAGE, ROOT, TOOLS, VERSION, Refused, find, parse_objects
+from tests.deploy.tools import IMAGE, ROOT, VERSION, Refused, find, parse_objects
 from tests.support.missing import find_program
 from tests.support.ports import steady_ports
 from tests.support.waiting import until
@@ -93,13 +93,14 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
         "- Old.",
     )
     (folder / "CHANGELOG.md").write_text("\n\n".join(sections))
+    (folder / ".tools/bin").mkdir(parents=True)
+    (folder / ".tools/bin/helm").symlink_to(find("helm"))
     return folder
 
 
 def release(checkout: Path, *arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
     environ = {
         **os.environ,
-        "PATH": f"{TOOLS}{os.pathsep}{os.environ['PATH']}",
         "REGISTRY": "ghcr.io",
         "OWNER": "Acme",
         "IMAGE_DIGEST": DIGEST,
@@ -114,7 +115,6 @@ def release(checkout: Path, *arguments: str, **variables: str) -> subprocess.Com
 @pytest.fixture(scope="module")
 def released(checkout, tmp_path_factory):
     """The folder with a release's files."""
-    find("helm")
     folder = tmp_path_factory.mktemp("dist")
     done = release(checkout, "files", f"v{VERSION}", str(folder))
     assert done.returncode == 0, done.stderr
@@ -199,10 +199,18 @@ def test_a_release_that_is_not_prepared_is_refused(
     checkout: Path, tmp_path: Path, tag: str, says: str
 ) -> None:
     """Nothing is built for a tag that the files don't know of."""
-    shutil.copytree(checkout, tmp_path / "checkout")
+    shutil.copytree(checkout, tmp_path / "checkout", symlinks=True)
     (tmp_path / "checkout" / "CHANGELOG.md").write_text("## [Unreleased]\n\n- News.\n")
     done = release(tmp_path / "checkout", "files", tag, str(tmp_path / "dist"))
     assert (done.returncode, done.stderr.strip()) == (2, says)
+
+
+def test_a_release_never_uses_the_helm_on_the_path(checkout, tmp_path):
+    copy = shutil.copytree(checkout, tmp_path / "checkout", ignore=shutil.ignore_patterns(".tools"))
+    path = os.pathsep.join([str(find("helm").parent), os.environ["PATH"]])
+    done = release(copy, "files", f"v{VERSION}", str(tmp_path / "dist"), PATH=path)
+    assert done.returncode == 2
+    assert "tools/build.sh deploy" in done.stderr
 
 
 @pytest.fixture
@@ -240,7 +248,7 @@ def rehearse(checkout, folder, address):
     for name in ("docker", "cosign"):
         (folder / name).write_text(STAND_IN)
         (folder / name).chmod(0o755)
-    path = os.pathsep.join([str(folder), str(find("helm").parent), os.environ["PATH"]])
+    path = os.pathsep.join([str(folder), os.environ["PATH"]])
     calls = folder / "calls"
     variables = {"PATH": path, "CALLS": str(calls), "ADDRESS": address}
     done = release(checkout, "rehearse", REGISTRY="127.0.0.1:1/publisher", **variables)
@@ -248,7 +256,7 @@ def rehearse(checkout, folder, address):
 
 
 def test_a_rehearsal_pushes_only_to_its_own_registry(helm, checkout, registry, tmp_path):
-    copy = shutil.copytree(checkout, tmp_path / "checkout")
+    copy = shutil.copytree(checkout, tmp_path / "checkout", symlinks=True)
     (copy / "CHANGELOG.md").write_text("## [Unreleased]\n\n- Soon.\n")
     done, calls = rehearse(copy, tmp_path, registry)
     assert done.returncode == 0, done.stdout + done.stderr
