@@ -3,7 +3,7 @@
 #
 #   tools/build.sh               the control plane: go.mod beside this file
 #   tools/build.sh node          that, with a kubelet and kube-proxy
-#   tools/build.sh etcd          only etcd
+#   tools/build.sh etcd          only etcd and etcdctl
 #   tools/build.sh deploy        what checks the chart and the workflows: deploy/go.mod
 #   tools/build.sh neighbours    the descheduler, and Karpenter's kwok provider: neighbours/go.mod
 #
@@ -22,7 +22,7 @@ node)
   wanted="etcd kube-apiserver kube-controller-manager kube-scheduler kubectl kubelet kube-proxy"
   ;;
 etcd)
-  wanted=etcd
+  wanted="etcd etcdctl"
   ;;
 deploy)
   cd deploy

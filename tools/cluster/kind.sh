@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# A kind cluster with three workers, by the same commands as namespaces.sh. Needs Docker and kubectl,
-# and Go unless this version of kind and Helm are installed.
+# A kind cluster with three workers, by the same commands as namespaces.sh. Needs Docker, kubectl
+# and Go.
 #
 #   kind.sh DIR up | down | load IMAGE.tar | exec COMMAND...
 set -euo pipefail
@@ -17,7 +17,7 @@ export KUBECONFIG=$1/run/pki/admin.conf
 up() {
   # An older kind may be unable to run this image.
   [[ $(kind version 2>/dev/null) == "kind ${KIND#*@} "* ]] || GOBIN=$CHECKOUT/.tools/bin go install "$KIND"
-  command -v helm >/dev/null || "$CHECKOUT/tools/build.sh" deploy
+  KUBEBUILDER_ASSETS='' "$CHECKOUT/tools/build.sh" deploy
   mkdir -p "$(dirname "$KUBECONFIG")"
   kind create cluster --name "$NAME" --image "$NODE_IMAGE" --wait 5m --config - <<END
 kind: Cluster

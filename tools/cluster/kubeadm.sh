@@ -13,15 +13,13 @@ is_control_node() { [[ -n ${E2E_KUBEADM:-} && " ${CONTROL_NODES[*]} " == *" $1 "
 kubeadm_install() {
   [[ $(uname -m) == x86_64 ]] || die "E2E_KUBEADM needs x86-64"
   install_debian haproxy
-  # conda-forge's etcd is too old for kubeadm's flags and probes.
-  KUBEBUILDER_ASSETS='' "$(dirname "$SELF")/../build.sh" etcd
 }
 
 kubeadm_prepare() {  # what the control plane nodes share: programs, and the keys that `kubeadm join` would copy
   local name shared=$PKI/shared
   mkdir -p "$RUN/components" "$shared/etcd"
   # conda-forge's programs need the loader, but no library.
-  cp "$PROGRAMS/../../bin/etcd" "$PROGRAMS"/bin/kube-{apiserver,controller-manager,scheduler} \
+  cp "$BUILT/etcd" "$PROGRAMS"/bin/kube-{apiserver,controller-manager,scheduler} \
     /lib64/ld-linux-x86-64.so.2 "$RUN/components"
   cp "$PKI"/ca.{crt,key} "$shared"
   for name in etcd/ca front-proxy-ca; do authority "$shared/$name" "/CN=${name/\//-}"; done

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A real Kubernetes cluster on one Linux machine, without Docker, VMs or an image registry: three
 # nodes with kubelet, containerd, a CNI bridge and kube-proxy, and a control plane with DNS beside
-# them, as in a managed cluster. Needs root, Debian, micromamba and cgroup v1.
+# them, as in a managed cluster. Needs root, Debian, micromamba, Go and cgroup v1.
 #
 #   namespaces.sh DIR install           install the programs that are missing
 #   namespaces.sh DIR up                start, and wait until the nodes are Ready
@@ -17,7 +17,8 @@
 # `namespaces.sh DIR start-vm` starts that node, after the last `load`.
 # With E2E_KUBEADM=1, the control plane is that of kubeadm.sh, on three more nodes.
 #
-# Programs from conda-forge are kept in .tools/cluster; clusters with different DIRs share nothing else.
+# Kubernetes and CoreDNS come from conda-forge, and are kept in .tools/cluster. tools/build.sh builds etcd
+# and Helm into .tools/bin. Clusters with different DIRs share nothing else.
 #
 # Each "machine" (hub, node1...) is a set of namespaces that one process holds. No link leads to the
 # host's network, so nothing can get out or pull an image, and the host's routes and firewall stay as
@@ -33,8 +34,8 @@ SERVICES=10.96.0
 HUB=$NET.1
 PAUSE=localhost/pause:1
 DEBIAN=(containerd runc containernetworking-plugins catatonit iproute2 iptables conntrack openssl)
-KUBERNETES=1.34.3
-CONDA=(kubernetes-{server,node,client}"=$KUBERNETES" kubernetes-helm=4.2.0 etcd=3.4.16 coredns=1.8.4)
+KUBERNETES=1.34.3  # older than that of tools/go.mod, because many users lag
+CONDA=(kubernetes-{server,node,client}"=$KUBERNETES" coredns=1.8.4)
 
 die() { echo "namespaces.sh: $*" >&2; exit 1; }
 (($# >= 2)) || die "usage: namespaces.sh DIR install | up | down | load IMAGE.tar | exec COMMAND... | node N COMMAND..."
@@ -43,6 +44,7 @@ DIR=$(realpath -m "$1")
 RUN=$DIR/run
 PKI=$RUN/pki
 PROGRAMS=$(realpath -m "$(dirname "$SELF")/../../.tools/cluster/programs")
+BUILT=$(realpath -m "$(dirname "$SELF")/../../.tools/bin")
 export PATH=$RUN/bin:$PROGRAMS/bin:$PATH:/usr/sbin:/sbin
 export KUBECONFIG=$PKI/admin.conf
 
@@ -122,10 +124,8 @@ control_plane() {
   mkdir "$RUN/hub/etcd"
   mount -t tmpfs tmpfs "$RUN/hub/etcd"  # on a busy disk, fsync makes the API server time out
   daemon etcd --data-dir "$RUN/hub/etcd/data"
-  # It has no default route to find its address by, and node names don't resolve. The feature that
-  # is off needs a newer etcd than conda-forge's, and fills the log without one.
+  # It has no default route to find its address by, and node names don't resolve.
   daemon kube-apiserver --etcd-servers=http://127.0.0.1:2379 --advertise-address=$HUB \
-    --feature-gates=SizeBasedListCostEstimate=false \
     --kubelet-preferred-address-types=InternalIP --service-cluster-ip-range=$SERVICES.0/24 \
     --authorization-mode=Node,RBAC --enable-admission-plugins=NodeRestriction --allow-privileged \
     --client-ca-file="$PKI/ca.crt" --tls-cert-file="$PKI/api.crt" --tls-private-key-file="$PKI/api.key" \
@@ -215,6 +215,8 @@ controllers() { awk -F: '$2 != "" {print $2}' /proc/self/cgroup; }
 
 # ---- what is made before they start
 
+build() { KUBEBUILDER_ASSETS='' "$(dirname "$SELF")/../build.sh" "$1"; }  # always into $BUILT
+
 install() {
   install_debian "${DEBIAN[@]}"
   mkdir -p "$(dirname "$PROGRAMS")"
@@ -226,10 +228,12 @@ install() {
     micromamba create -qy -p "$PROGRAMS" --override-channels -c conda-forge "${CONDA[@]}"
     echo "${CONDA[*]}" >"$PROGRAMS/.pins"
   ) 9>"$PROGRAMS.lock"
+  build etcd
+  build deploy
   [[ -z ${E2E_KUBEADM:-} ]] || kubeadm_install
   [[ -n ${E2E_VM:-} ]] || return 0
   vm_install
-  KUBEBUILDER_ASSETS='' "$(dirname "$SELF")/../build.sh" node
+  build node
 }
 
 authority() {  # PATH SUBJECT: writes PATH.crt and PATH.key
@@ -317,11 +321,12 @@ up() {
   for program in ip{,6}tables{,-save,-restore}; do  # small kernels lack what iptables-nft needs
     ln -s "$(command -v xtables-legacy-multi)" "$RUN/bin/$program"
   done
+  ln -s "$BUILT"/{etcd,etcdctl,helm} "$RUN/bin"
   certificates
   pause_image
   [[ -z ${E2E_KUBEADM:-} ]] || kubeadm_prepare
   if [[ -n ${E2E_VM:-} ]]; then
-    ln -s "$(realpath "$PROGRAMS/../../bin")"/{etcd,kube*} "$RUN/bin"
+    ln -s "$BUILT"/kube* "$RUN/bin"
     vm_prepare
   fi
   while IFS=: read -r _ controller own; do
