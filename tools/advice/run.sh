@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Try documented settings with the real programs, on Linux:
-#   run.sh keepalive   needs JDK 25, Maven 3.10 and npm
-#   run.sh shutdown    needs npm, unshare, and php-fpm or its path in PHP_FPM
-#   run.sh proxy       needs Node.js, and nginx or its path in NGINX_BIN. Without Envoy's path in ENVOY_BIN,
+#   run.sh keepalive   needs JDK 25, Maven 3.10 and Node.js 26
+#   run.sh shutdown    needs Node.js 26, unshare, and php-fpm or its path in PHP_FPM
+#   run.sh proxy       needs Node.js 26, and nginx or its path in NGINX_BIN. Without Envoy's path in ENVOY_BIN,
 #                      it fetches the third party's build for x86-64 that the end-to-end tests pin
 set -euo pipefail
 

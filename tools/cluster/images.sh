@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Builds a Dockerfile without Docker or a registry. In the place of python:3.15-slim it uses a base
 # image that it makes from Debian's packages and the Python of .venv. Needs root and Debian.
+# In the place of a Dockerfile's `ARG NODE=node:VERSION-slim` it uses conda-forge's Node.js, which needs
+# micromamba.
 #
 #   images.sh FOLDER NAME:TAG ARCHIVE [OPTION...]    builds FOLDER/Dockerfile into an OCI archive
 #
@@ -63,11 +65,29 @@ build_base() {
   rm -rf --one-file-system "$root"
 }
 
+build_node() {  # VERSION: only what runs `node`, in /usr/local as in the official image
+  local root=$STORE/node container
+  rm -rf "$root"
+  micromamba create -qy -p "$root" --override-channels -c conda-forge "nodejs=$1"
+  rm -rf "$root/lib/node_modules"
+  container=$(buildah from scratch)
+  buildah copy -q "$container" "$root/bin/node" /usr/local/bin/
+  buildah copy -q "$container" "$root/lib" /usr/local/lib
+  buildah commit -q --rm "$container" "localhost/node:$1"
+  rm -rf "$root"
+}
+
 install_debian buildah debootstrap
 mkdir -p "$STORE"
 exec 9>"$STORE/lock"
 flock 9
 buildah inspect --type image "$BASE" &>/dev/null || build_base
+stand_ins=(--build-arg "BASE=$BASE")
+node=$(sed -n 's/^ARG NODE=node:\([0-9.]*\)-slim.*/\1/p' "$1/Dockerfile")
+if [[ -n $node ]]; then
+  buildah inspect --type image "localhost/node:$node" &>/dev/null || build_node "$node"
+  stand_ins+=(--build-arg "NODE=localhost/node:$node")
+fi
 
 # pip in RUN steps gets this machine's index and CAs by mounts, which leave nothing in the image.
 settings=$(mktemp)
@@ -82,5 +102,5 @@ authorities=$(sed -n 's/^cert = //p' "$settings")
 [[ -z $authorities ]] || mounts+=(--volume "$authorities:$authorities:ro")
 
 buildah build --layers="${BUILDAH_LAYERS:-true}" --isolation chroot --pull-never "${mounts[@]}" \
-  --build-arg "BASE=$BASE" "${@:4}" --tag "$2" "$1"
+  "${stand_ins[@]}" "${@:4}" --tag "$2" "$1"
 buildah push -q --disable-compression "$2" "oci-archive:$3:$2"

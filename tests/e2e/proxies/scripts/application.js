@@ -7,6 +7,6 @@ server.keepAliveTimeout = 0;
 setTimeout(() => server.listen(port), 1000 * delay);
 process.on("SIGTERM", () => {
   server.close(() => process.exit(0));
-  // Node.js 18 would go on serving the proxy's open connections. Later versions do this themselves.
+  // close() ends only the connections that are idle right now, and would go on serving the others.
   setInterval(() => server.closeIdleConnections(), 10);
 });
