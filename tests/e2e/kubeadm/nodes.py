@@ -42,7 +42,7 @@ class ControlNodes:
     def leader(self) -> str:
         """The node whose member says that it leads."""
         rows = {node: self.run(node, f"{_ETCDCTL} endpoint status") for node in self.names}
-        (leader,) = (node for node, row in rows.items() if row.split(", ")[4] == "true")
+        (leader,) = (node for node, row in rows.items() if row.split(", ")[8] == "true")
         return leader
 
     def followers(self) -> list[str]:
