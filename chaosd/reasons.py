@@ -566,7 +566,13 @@ class Code(OpenEnum):
         clause="it is too young ({})",
         predicate="is younger than minAge",
         step="wait, or lower select.minAge",
-        meanings={Table.WORKLOAD: "The victim is younger than `select.minAge`."},
+        meanings={
+            Table.WORKLOAD: "The victim is younger than `select.minAge`.",
+            Table.NODE: (
+                "The node is younger than `select.minAge`, or a reboot without a drain would hit"
+                " [a pod that is under a minute old](nodes.md#pods-that-a-reboot-leaves-stuck)."
+            ),
+        },
     )
     TOO_FEW_REPLICAS = ReasonFacts(
         code="tooFewReplicas",
@@ -622,6 +628,11 @@ class Code(OpenEnum):
             Table.WORKLOAD: (
                 "[No other pod is serving](operations.md#what-still-serves), or the others are on"
                 " [tainted nodes](operations.md#pods-on-tainted-nodes)."
+            ),
+            Table.NODE: (
+                "All other pods of a workload are on"
+                " [tainted nodes](operations.md#pods-on-tainted-nodes), and its"
+                " [outage](nodes.md#outages) isn't allowed."
             ),
         },
     )
@@ -902,9 +913,10 @@ class Code(OpenEnum):
         permanent=Spared.NO_CONSENT,
         meanings={
             Table.WORKLOAD: (
-                "A crash or a freeze could lose a [worker's](databases.md#workers) jobs. List the"
-                " action in its `chaosd.io/actions`, or run a witness."
+                "An abrupt stop or a freeze could lose a [worker's](databases.md#workers) jobs."
+                " List `crash` or `freeze` in its `chaosd.io/actions`, or run a witness."
             ),
+            Table.NODE: "A [worker](databases.md#workers) would stop abruptly, without consent.",
         },
     )
     LEADER_UNKNOWN = ReasonFacts(
@@ -1023,11 +1035,12 @@ class Code(OpenEnum):
         permanent=Spared.NO_CONSENT,
         meanings={
             Table.WORKLOAD: (
-                "It [keeps data](databases.md#consent), and a pod wouldn't get its full grace"
-                ' period. Run a witness, or accept a loss with `chaosd.io/allow-data-loss: "true"`.'
+                "It [keeps data](databases.md#consent), and a pod would stop abruptly, or take that"
+                " data with it. Run a witness, or accept a loss with"
+                ' `chaosd.io/allow-data-loss: "true"`.'
             ),
             Table.NODE: (
-                "A workload that keeps data would be killed abruptly, without"
+                "A workload's data would be erased, or its pod would stop abruptly, without"
                 " [consent](databases.md#consent)."
             ),
             Table.WITNESS: (
@@ -1161,8 +1174,9 @@ class Code(OpenEnum):
         step="choose another node, or use a drain with node.partial: true",
         meanings={
             Table.NODE: (
-                "A pod would lose an emptyDir, a hostPath that it can write to, or a volume whose"
-                " node affinity matches no other node."
+                "A pod would lose [data in an emptyDir](concepts.md#harm-that-needs-consent), a"
+                " hostPath that it can write to, or a volume whose node affinity matches no other"
+                " node."
             ),
         },
     )

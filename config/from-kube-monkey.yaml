@@ -35,7 +35,7 @@ policies:
   - name: monkey                # appears in metrics, logs and action ids
     target: pod                 # what to kill
     action: evict               # how
-    gracePeriodSeconds: 5       # graceperiod_sec; a workload that keeps data then needs chaosd.io/allow-data-loss
+    # gracePeriodSeconds: 5     # graceperiod_sec; workers, and workloads that keep data, then need consent
     schedule:
       # kube-monkey counts working days: mtbf "5" is one week. chaosd counts calendar time, so use
       # 7/5 of the smallest mtbf. Each workload's own mtbf can only make kills less frequent.

@@ -34,7 +34,7 @@ policies:
     action: evict
     schedule: {cron: "0 11 * * MON-FRI"}   # minute hour day-of-month month day-of-week
     count: 2                # two victims, of different workloads; not more than concurrent
-    gracePeriodSeconds: 5   # five seconds to stop, whatever the pods ask for; spares those that keep data
+    gracePeriodSeconds: 5   # five seconds to stop, whatever the pods ask for; spares workers, and those that keep data
     select:
       namespaces: [shop, "team-*"]         # names, or globs in quotes
       labels: "tier in (backend, frontend),!canary"   # the syntax of kubectl --selector

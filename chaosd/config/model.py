@@ -340,7 +340,8 @@ class NodeRules(Keys):
     control_plane: types.Flag = False
     """Allow taking down control plane nodes. They are never terminated."""
     empty_dir: types.Flag = False
-    """Allow evicting pods whose `emptyDir` volumes are lost with them."""
+    """Allow evicting pods that keep [data in an `emptyDir`](concepts.md#harm-that-needs-consent),
+    except those of StatefulSets."""
     allow_outage: types.Flag = False
     """Allow [outages](nodes.md#outages) of workloads that don't have `chaosd.io/allow-outage`. This
     never allows a loss of data."""

@@ -8,7 +8,8 @@ from datetime import datetime
 
 from msgspec import Struct
 
-from chaosd.config.model import Configuration, Policy, TargetKind
+from chaosd.config.model import Configuration, TargetKind
+from chaosd.k8s.data import is_stateful_set
 from chaosd.reasons import Reason, Reasons, has_permanent, is_only_unchecked
 from chaosd.text import several
 from chaosd.victims.consent import CONSENT_CODES, may_stop_abruptly
@@ -54,10 +55,16 @@ def find_missing_consent(
     """Examine the candidates of the policies that may need consent. Raises CallFailed."""
     spared: list[Unconsented] = []
     examined = unchecked = 0
-    for policy in filter(_may_need_consent, configuration.policies):
+    for policy in configuration.policies:
+        if policy.target not in (TargetKind.POD, TargetKind.NODE, TargetKind.CONTROL_PLANE):
+            continue
+        # A graceful eviction can only erase the data of a StatefulSet.
+        is_graceful = policy.target is TargetKind.POD and not may_stop_abruptly(policy)
         scope = Scope(configuration, policy, now)
         target = targets[policy.target]
         for candidate in {each.key: each for each in target.candidates(scope, None)}.values():
+            if is_graceful and not is_stateful_set(candidate.workload):
+                continue
             if has_permanent(_split(candidate.reasons)[1]):
                 continue
             findings = Examined(candidate.reasons)
@@ -78,10 +85,6 @@ def find_missing_consent(
                 for reason in _split(reasons)[0]
             )
     return MissingConsent(tuple(spared), unchecked)
-
-
-def _may_need_consent(policy: Policy) -> bool:
-    return policy.target in (TargetKind.NODE, TargetKind.CONTROL_PLANE) or may_stop_abruptly(policy)
 
 
 def _split(reasons: Reasons) -> tuple[Reasons, Reasons]:

@@ -5,7 +5,7 @@ Only the list of one node's pods has these fields. Other lists leave them out, t
 
 from typing import Any, override
 
-from chaosd.k8s.meta import Record, find_condition
+from chaosd.k8s.meta import find_condition
 from chaosd.k8s.pods import (
     REQUIRED,
     Affinity,
@@ -21,22 +21,11 @@ from chaosd.k8s.quantity import Quantities, Resources
 from chaosd.k8s.topology import TopologyRules
 
 
-class VolumeMount(Record, frozen=True):
-    name: str = ""
-    read_only: bool = False
-
-
-class PlacedContainer(Container, frozen=True):
-    volume_mounts: tuple[VolumeMount, ...] | None = None
-
-
 class PlacedAffinity(Affinity, frozen=True):
     pod_anti_affinity: dict[str, Any] | None = None
 
 
 class PlacedSpec(PodSpec, frozen=True):
-    containers: tuple[PlacedContainer, ...] | None = None
-    init_containers: tuple[PlacedContainer, ...] | None = None
     affinity: PlacedAffinity | None = None
     topology_spread_constraints: tuple[dict[str, Any], ...] | None = None
 
@@ -60,14 +49,6 @@ class PlacedStatus(PodStatus, frozen=True):
 class PlacedPod(Pod, frozen=True):
     spec: PlacedSpec = PlacedSpec()
     status: PlacedStatus = PlacedStatus()
-
-    @property
-    @override
-    def writable_host_paths(self) -> tuple[str, ...]:
-        containers = (*(self.spec.containers or ()), *(self.spec.init_containers or ()))
-        mounts = (mount for container in containers for mount in container.volume_mounts or ())
-        writable = {mount.name for mount in mounts if not mount.read_only}
-        return tuple(name for name in self.host_paths if name in writable)
 
     @property
     def topology_rules(self) -> TopologyRules:

@@ -52,6 +52,12 @@ class RestartRule(Record, frozen=True):
     exit_codes: ExitCodes = ExitCodes()
 
 
+class VolumeMount(Record, frozen=True):
+    name: str = ""
+    mount_path: str = ""
+    read_only: bool = False
+
+
 class Container(Record, frozen=True):
     name: str = ""
     image: str = ""
@@ -62,6 +68,7 @@ class Container(Record, frozen=True):
     restart_policy: str = ""
     readiness_probe: Record | None = None
     restart_policy_rules: tuple[RestartRule, ...] | None = None
+    volume_mounts: tuple[VolumeMount, ...] | None = None
 
     def has_restart_rule(self, exit_code: int) -> bool:
         """Whether the first of its rules that matches this exit code restarts it."""
@@ -336,15 +343,6 @@ class Pod(Object, frozen=True):
         return (*(self.spec.containers or ()), *sidecars)
 
     @property
-    def empty_dirs(self) -> tuple[str, ...]:
-        """The names of its emptyDirs on the node's disk."""
-        return tuple(
-            volume.name
-            for volume in self.spec.volumes or ()
-            if volume.empty_dir is not None and not volume.empty_dir.get("medium")
-        )
-
-    @property
     def host_paths(self) -> tuple[str, ...]:
         """The names of its hostPath volumes."""
         return tuple(
@@ -353,8 +351,11 @@ class Pod(Object, frozen=True):
 
     @property
     def writable_host_paths(self) -> tuple[str, ...]:
-        """Those that may hold its data: all of them, unless its mounts were read."""
-        return self.host_paths
+        """The names of the hostPath volumes that one of its containers can write to."""
+        containers = (*(self.spec.containers or ()), *(self.spec.init_containers or ()))
+        mounts = (mount for container in containers for mount in container.volume_mounts or ())
+        writable = {mount.name for mount in mounts if not mount.read_only}
+        return tuple(name for name in self.host_paths if name in writable)
 
     @property
     def requests(self) -> Resources:
@@ -388,6 +389,12 @@ class Pod(Object, frozen=True):
     def restarts(self) -> int:
         """How often its containers have restarted, together."""
         return sum(entry.restart_count for entry in self.statuses)
+
+    @property
+    def placed(self) -> datetime:
+        """When it got its node. A pod may have waited long for one."""
+        scheduled = find_condition(self.status.conditions, "PodScheduled").last_transition_time
+        return max(self.created, scheduled or LONG_AGO)
 
     @property
     def started(self) -> datetime:

@@ -207,3 +207,14 @@ JOB_RUNNERS = (
 def names_with(trait: Trait) -> frozenset[str]:
     """Collect all names of the programs that have a trait."""
     return frozenset(name for row in PROGRAMS if trait in row.traits for name in row.all_names)
+
+
+_STORES = names_with(Trait.STORE)
+_EDITIONS = frozenset({"server", "stack", "community", "ce", "oss", "ha", "native", "cluster"})
+STORE_COMMANDS = frozenset(row.command for row in PROGRAMS if Trait.STORE in row.traits)
+
+
+def is_store_image(name: str) -> bool:
+    """Whether an image is a well-known data store, and not a tool for one, like ``kafka-ui``."""
+    product, *rest = name.split("-")
+    return product in _STORES and _EDITIONS.issuperset(rest)

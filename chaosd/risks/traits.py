@@ -13,7 +13,7 @@ from chaosd.k8s.mesh import find_mesh
 from chaosd.k8s.meta import Object
 from chaosd.k8s.owner_keys import IGNORE_RISKS, read_written
 from chaosd.k8s.owner_values import parse_list
-from chaosd.k8s.programs import PROGRAMS, Role, Trait, names_with
+from chaosd.k8s.programs import PROGRAMS, STORE_COMMANDS, Role, Trait, is_store_image, names_with
 from chaosd.k8s.roles import role_of
 from chaosd.k8s.workers import find_job_runner, find_scheduler, find_worker_hint
 from chaosd.risks.cluster import HOSTNAME
@@ -45,7 +45,6 @@ _STORE_PORTS = frozenset(
     {1433, 1521, 1883, 2181, 2379, 3306, 4222, 5432, 5672, 5984, 6333, 6379, 6650, 7687, 8983}
     | {9042, 9092, 9200, 11211, 19530, 26257, 27017, 61616}
 )
-_STORE_COMMANDS = frozenset(row.command for row in PROGRAMS if Trait.STORE in row.traits)
 _STORE_VARIABLES = frozenset(
     """KAFKA_BROKER_ID KAFKA_CFG_NODE_ID KAFKA_NODE_ID MSSQL_PID PGDATA ZOO_MY_ID
     discovery.type""".split()
@@ -205,8 +204,7 @@ def is_named_as_store(container: Container) -> bool:
 
 def is_store(container: Container) -> bool:
     """Whether its image is a well-known data store, and not a tool for one, like ``kafka-ui``."""
-    name, *rest = container.image_name.split("-")
-    return name in _STORES and _EDITIONS.issuperset(rest)
+    return is_store_image(container.image_name)
 
 
 def elects_leader(spec: TemplateSpec) -> bool | None:
@@ -404,7 +402,7 @@ def _sign_of_store(container: Container, targets: Sequence[int | str]) -> str | 
         shown = name if product in name else f"{product}/{name}"
         return f"image {shown} may keep state in its pod"
     for word in container.command_line[:1]:
-        if word.rpartition("/")[2] in _STORE_COMMANDS:
+        if word.rpartition("/")[2] in STORE_COMMANDS:
             return f"it runs {word}"
     for variable in container.env or ():
         if _names_store(variable):

@@ -1,11 +1,7 @@
 """Which harm chaosd foresees for a workload, and which consent is missing for it. Pure.
 
-The opt-in label agrees to the loss of one pod of several. Anything worse needs more:
-
-    Harm         Foreseen when                             Consent
-    outage       a node has all its Ready pods             allow-outage, or node.allowOutage
-    lost data    it keeps data, and a pod stops abruptly   allow-data-loss, or a witness
-    lost jobs    a worker is crashed or frozen             the action in its list, or a witness
+The opt-in label agrees to the loss of one pod of several. Anything worse needs more, whichever
+action causes it (:mod:`chaosd.victims.hit`). docs/concepts.md has the table.
 
 No policy can consent to lost data or jobs: only the owner knows what they are worth. A declared
 etcd cluster has a guard of its own, and needs no consent. The draw, the last check and the report
@@ -16,10 +12,10 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 
 import msgspec
 
-from chaosd.actions import facts_of_policy
-from chaosd.config.model import Policy, TargetKind
+from chaosd.actions import facts_of_policy, skips_drain
+from chaosd.config.model import Action, Policy, TargetKind
 from chaosd.history.revision import FullTemplateSpec
-from chaosd.k8s.data import keeps_data
+from chaosd.k8s.data import has_data_in_pod, is_stateful_set, keeps_data
 from chaosd.k8s.meta import ObjectMeta, WorkloadKey
 from chaosd.k8s.owner_keys import ACTIONS, ALLOW_DATA_LOSS, ALLOW_OUTAGE, has_consent, read_key
 from chaosd.k8s.owner_values import parse_list
@@ -29,8 +25,9 @@ from chaosd.ledger.verbs import verb
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import listed
 from chaosd.victims.etcd.placement import declared_pods
+from chaosd.victims.hit import Effect, Hit
 from chaosd.victims.target import Scope
-from chaosd.victims.witness.claims import Hit, is_abrupt, named_witness
+from chaosd.victims.witness.claims import named_witness
 
 CONSENT_CODES = frozenset(
     {
@@ -43,6 +40,109 @@ CONSENT_CODES = frozenset(
 """The reasons that an annotation or a key of the configuration can end."""
 NO_SERVICE = "no Service selects its pods"
 """The commonest sign of a worker."""
+_CONSENT_TO_LOST_JOBS = {Effect.STOPS_ABRUPTLY: Action.CRASH, Effect.HANGS: Action.FREEZE}
+"""The action that a worker's own list must name. A pod that is cut off can still finish a job."""
+_GIVE_TIME = "remove gracePeriodSeconds from the policy"
+_ERASED = (
+    "replacing a pod would erase the data that {} in it: add a PersistentVolumeClaim. Without one,"
+    " that"
+)
+_MAX_WORKERS_NAMED = 3
+
+
+def foresee_harms(
+    scope: Scope, hits: Iterable[Hit], witnessed: Container[str], workers: Mapping[str, str]
+) -> Reasons:
+    """Return a reason for each loss of data or jobs that the hits could cause without consent.
+
+    ``witnessed`` has the keys of the workloads whose witness is asked instead. ``workers`` says,
+    by key, why a workload is a worker. It needs only those that :func:`may_lose_jobs`.
+    """
+    policy = scope.policy
+    cause = facts_of_policy(policy).nouns[0]
+    erased, hurried, interrupted = list[str](), list[str](), list[str]()
+    jobs = []
+    for hit in hits:
+        key = hit.workload.key
+        if _is_guarded(scope, hit, witnessed):
+            continue
+        if str(key) in workers and may_lose_jobs(scope, hit, witnessed):
+            jobs.append(_job_loss_reason(policy, hit, workers[str(key)]))
+        if _allows(hit.workload, ALLOW_DATA_LOSS):
+            continue
+        # Elsewhere, what goes with a pod spares only its node: see `has_own_data`.
+        is_erased = is_stateful_set(key) and any(
+            has_own_data(key, hit.workload, it) for it in hit.pods
+        )
+        if hit.is_replaced and is_erased:
+            erased.append(str(key))
+        elif hit.is_abrupt and keeps_data(key, hit.pods):
+            (hurried if hit.is_hurried else interrupted).append(str(key))
+    data = [
+        _data_loss_reason(sorted(set(names)), text)
+        for names, text in (
+            (erased, _ERASED),
+            (
+                hurried,
+                f"a shortened grace period could lose data that {{}}: {_GIVE_TIME}. A shorter one",
+            ),
+            (interrupted, f"a {cause} could lose data that {{}}, which"),
+        )
+        if names
+    ]
+    return (*data, *jobs[:_MAX_WORKERS_NAMED])
+
+
+def has_own_data(key: WorkloadKey, workload: Workload | None, pod: Pod) -> bool:
+    """Whether a pod of this workload has data that its replacement would lack."""
+    spec = workload.template.spec if workload else None
+    # Only then are the template's volumes known.
+    if not isinstance(spec, FullTemplateSpec):
+        return has_data_in_pod(key, pod)
+    return has_data_in_pod(key, pod, {it.get("name", "") for it in spec.volumes or ()})
+
+
+def may_lose_jobs(scope: Scope, hit: Hit, witnessed: Container[str]) -> bool:
+    """Whether a hit would lack consent if its workload were a worker."""
+    action = _CONSENT_TO_LOST_JOBS.get(hit.effect)
+    # What runs on every node must expect its node's death.
+    belongs_to_node = hit.dies_with_node and all(it.of_daemon_set or it.mirror for it in hit.pods)
+    return not (
+        action is None
+        or belongs_to_node
+        or action in parse_list(read_key(hit.workload, ACTIONS) or "")
+        or _is_guarded(scope, hit, witnessed)
+    )
+
+
+def _data_loss_reason(names: Sequence[str], text: str) -> Reason:
+    """``text`` has a place for the workloads, and ends with the subject of "needs"."""
+    harm = text.replace("{}", f"{listed(names)} {'keeps' if len(names) == 1 else 'keep'}")
+    detail = f"{harm} needs {_annotation(ALLOW_DATA_LOSS, names)}, or a witness"
+    return Reason(Code.DATA_LOSS_NOT_ALLOWED, detail)
+
+
+def _job_loss_reason(policy: Policy, hit: Hit, sign: str) -> Reason:
+    """``sign`` says why the workload is a worker."""
+    action = _CONSENT_TO_LOST_JOBS[hit.effect]
+    way_out = f", so to {verb(policy.action).do} it,"
+    if hit.is_hurried:
+        way_out = f" in a shortened grace period: {_GIVE_TIME}. For a shorter one,"
+    elif hit.dies_with_node and skips_drain(policy):
+        way_out = " with its node: remove pdb: bypass, so that a drain comes first. Without one,"
+    elif hit.dies_with_node:
+        way_out = " with its node, so"
+    detail = (
+        f"{hit.workload.key} is a worker ({sign}) and could lose jobs{way_out} its annotation"
+        f" {ACTIONS} must list {action}, or it needs a witness"
+    )
+    return Reason(Code.JOB_LOSS_NOT_ALLOWED, detail)
+
+
+def needs_a_serving_pod(scope: Scope, workload: Workload | None, pods: Sequence[Pod]) -> bool:
+    """Whether nobody has allowed a node's kill to take these pods, if no other would serve."""
+    is_allowed = scope.policy.node.allow_outage or _allows(workload, ALLOW_OUTAGE)
+    return not (is_allowed or _is_declared_etcd(scope, pods))
 
 
 def node_outage_reasons(
@@ -55,48 +155,23 @@ def node_outage_reasons(
 
     ``cause`` says what would take them, if that isn't the policy's action.
     """
-    if scope.policy.node.allow_outage:
-        return ()
     names = sorted(
         str(key)
         for key, pods in last_pods.items()
-        if not _allows(workloads.get(key), ALLOW_OUTAGE) and not _is_declared_etcd(scope, pods)
+        if needs_a_serving_pod(scope, workloads.get(key), pods)
     )
     if not names:
         return ()
+    is_full_drain = scope.policy.action is Action.DRAIN and not scope.policy.node.partial
+    way_out = ", which"
+    if is_full_drain:
+        way_out = ": set node.partial: true to move only the pods that can be spared. A full drain"
     cause = cause or f"a {facts_of_policy(scope.policy).nouns[0]}"
     detail = (
-        f"{cause} would leave {listed(names)} without a Ready pod, which needs"
+        f"{cause} would leave {listed(names)} without a Ready pod{way_out} needs"
         f" {_annotation(ALLOW_OUTAGE, names)}, or node.allowOutage in the policy"
     )
     return (Reason(Code.OUTAGE_NOT_ALLOWED, detail),)
-
-
-def data_loss_reasons(scope: Scope, hits: Iterable[Hit], witnessed: Container[str]) -> Reasons:
-    """A reason if a workload could lose data, and its owner hasn't allowed that.
-
-    ``witnessed`` has the keys of the workloads whose witness is asked instead.
-    """
-    exposed = {
-        str(hit.workload.key): hit
-        for hit in hits
-        if hit.is_abrupt
-        and keeps_data(hit.workload.key, hit.pods)
-        and not _allows(hit.workload, ALLOW_DATA_LOSS)
-        and not _has_witness(hit, witnessed)
-        and not _is_declared_etcd(scope, hit.pods)
-    }
-    if not exposed:
-        return ()
-    names = sorted(exposed)
-    facts = facts_of_policy(scope.policy)
-    is_evicted = facts.is_graceful or all(hit.is_evicted for hit in exposed.values())
-    cause = "a shortened grace period" if is_evicted else f"a {facts.nouns[0]}"
-    detail = (
-        f"{cause} could lose data that {listed(names)} {'keeps' if len(names) == 1 else 'keep'},"
-        f" which needs {_annotation(ALLOW_DATA_LOSS, names)}, or a witness"
-    )
-    return (Reason(Code.DATA_LOSS_NOT_ALLOWED, detail),)
 
 
 def template_reasons(
@@ -111,13 +186,11 @@ def template_reasons(
     if not may_stop_abruptly(policy) or (workload.owner and workload.desired == 1):
         return ()
     pod = _imagine_pod(workload)
-    is_sudden = is_abrupt(policy, pod, is_evicted=facts_of_policy(policy).is_graceful)
-    hit = Hit(workload, [pod], is_sudden)
-    if keeps_data(workload.key, [pod]):
-        return data_loss_reasons(scope, [hit], ())
-    if may_lose_jobs(scope, hit, ()) and not may_have_service(workload):
-        return (job_loss_reason(policy, workload.key, NO_SERVICE),)
-    return ()
+    hit = Hit.of(facts_of_policy(policy), policy, workload, [pod])
+    may_be_worker = not keeps_data(workload.key, [pod]) and may_lose_jobs(scope, hit, ())
+    is_worker = may_be_worker and not may_have_service(workload)
+    # The imagined pod has no containers or claim templates, so only the draw finds erased data.
+    return foresee_harms(scope, [hit], (), {str(workload.key): NO_SERVICE} if is_worker else {})
 
 
 def may_stop_abruptly(policy: Policy) -> bool:
@@ -126,33 +199,17 @@ def may_stop_abruptly(policy: Policy) -> bool:
     return policy.target is TargetKind.POD and is_harsh
 
 
-def may_lose_jobs(scope: Scope, hit: Hit, witnessed: Container[str]) -> bool:
-    """Whether the action would lack consent if the workload were a worker."""
-    policy = scope.policy
-    facts = facts_of_policy(policy)
-    return (
-        (facts.ends_container or facts.hangs)
-        and policy.action not in parse_list(read_key(hit.workload, ACTIONS) or "")
-        and not _has_witness(hit, witnessed)
-        and not _is_declared_etcd(scope, hit.pods)
-    )
-
-
-def job_loss_reason(policy: Policy, workload: WorkloadKey, sign: str) -> Reason:
-    """The reason against a worker that :func:`may_lose_jobs`. ``sign`` says why it is one."""
-    detail = (
-        f"{workload} is a worker ({sign}) and could lose jobs, so to {verb(policy.action).do} it,"
-        f" its annotation {ACTIONS} must list {policy.action}, or it needs a witness"
-    )
-    return Reason(Code.JOB_LOSS_NOT_ALLOWED, detail)
-
-
 def _allows(workload: Workload | None, key: str) -> bool:
     return workload is not None and has_consent(workload, key)
 
 
-def _has_witness(hit: Hit, witnessed: Container[str]) -> bool:
-    return str(hit.workload.key) in witnessed or named_witness(hit.workload, hit.pods) is not None
+def _is_guarded(scope: Scope, hit: Hit, witnessed: Container[str]) -> bool:
+    """Whether a witness or the guard of etcd decides what the workload can take."""
+    return (
+        str(hit.workload.key) in witnessed
+        or named_witness(hit.workload, hit.pods) is not None
+        or _is_declared_etcd(scope, hit.pods)
+    )
 
 
 def _is_declared_etcd(scope: Scope, pods: Sequence[Pod]) -> bool:

@@ -7,12 +7,12 @@ own key, so the sign is any blocking taint that the pod doesn't tolerate.
 its replacement matters.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import Forbidden
 from chaosd.k8s.nodes import DRAIN_TAINTS, Node
-from chaosd.k8s.pods import Pod
+from chaosd.k8s.pods import Pod, Taint
 from chaosd.k8s.scheduling import CORDON, are_tolerated
 from chaosd.k8s.workloads import Workload
 from chaosd.reasons import Code, Reason, Reasons
@@ -28,6 +28,7 @@ class TaintedNodes:
 
     ``drained`` is the node of the drain that asks. chaosd's own taint there is ignored. A node
     that may not be read counts as untainted, unless ``is_draw``: a draw fails without nodes anyway.
+    The ``known`` nodes were just read.
     """
 
     def __init__(
@@ -37,12 +38,13 @@ class TaintedNodes:
         drained: str | None = None,
         *,
         is_draw: bool = False,
+        known: Mapping[str, Node] = frozendict(),
     ) -> None:
         self._is_draw = is_draw
         self._reads = reads
         self._is_readable = scope.configuration.namespaces is None
         self._drained = drained
-        self._nodes: dict[str, Node | None] = {}
+        self._nodes: dict[str, Node | None] = dict(known)
 
     def reasons(self, workload: Workload, remaining: Iterable[Pod], at_least: int = 1) -> Reasons:
         """Why too few of the ``remaining`` pods are on nodes that keep them. Raises CallFailed.
@@ -90,9 +92,17 @@ class TaintedNodes:
         node = self._nodes[pod.node]
         if node is None:
             return f"{where}, which is gone"
-        # A controller adds the taint of a cordon a moment later.
-        for taint in (*node.taints, *((CORDON,) if node.spec.unschedulable else ())):
-            is_own = node.name == self._drained and taint.key in DRAIN_TAINTS
-            if not (is_own or are_tolerated([taint], pod.spec.tolerations or ())):
-                return f"{where}, and doesn't tolerate its taint {taint.key}:{taint.effect}"
-        return None
+        taint = find_blocking_taint(node, pod, is_drained=node.name == self._drained)
+        if taint is None:
+            return None
+        return f"{where}, and doesn't tolerate its taint {taint.key}:{taint.effect}"
+
+
+def find_blocking_taint(node: Node, pod: Pod, *, is_drained: bool = False) -> Taint | None:
+    """Find a taint that keeps such a pod off a node. ``is_drained`` excludes chaosd's own."""
+    # A controller adds the taint of a cordon a moment later.
+    for taint in (*node.taints, *((CORDON,) if node.spec.unschedulable else ())):
+        is_own = is_drained and taint.key in DRAIN_TAINTS
+        if not (is_own or are_tolerated([taint], pod.spec.tolerations or ())):
+            return taint
+    return None

@@ -5,6 +5,7 @@ import os
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from datetime import UTC, datetime, timedelta
 from functools import cached_property
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -114,6 +115,16 @@ class Cluster:
             return [name for name in names if name.startswith("e2e-")]
 
         until(lambda: not list_pods(), list_pods, PATIENCE)
+
+    def wait_until_pods_are_old(self, node: str) -> None:
+        """A reboot without a drain spares a node with a pod that is under a minute old."""
+
+        def are_old() -> bool:
+            pods = self.get("/api/v1/pods", fieldSelector=f"spec.nodeName={node}")["items"]
+            created = (datetime.fromisoformat(it["metadata"]["creationTimestamp"]) for it in pods)
+            return all(datetime.now(UTC) - at > timedelta(seconds=75) for at in created)
+
+        until(are_old, f"the pods of {node} to be a minute old", PATIENCE)
 
     def pods(self, namespace: str, selector: str) -> list[Json]:
         return self.get(f"/api/v1/namespaces/{namespace}/pods", labelSelector=selector)["items"]

@@ -29,6 +29,24 @@ def test_an_uninstall_during_a_drain_returns_the_node(
     assert "helm uninstall" in chaosd.kubectl("get", "configmap/chaosd-ledger", "-o", "yaml")
 
 
+def test_a_scratch_folder_does_not_spare_the_node(
+    cluster: Cluster, spare_node: str, chaosd: Release
+) -> None:
+    chaosd.install(chaosd.live(chaosd.policy("drain", node={"allowOutage": False})))
+    web, service = WEB.manifests(cluster.workload_image, first_pod_on(spare_node, WEB))
+    pod = web["spec"]["template"]["spec"]
+    pod["volumes"] = [{"name": "scratch", "emptyDir": {}}]
+    pod["containers"][0]["volumeMounts"] = [{"name": "scratch", "mountPath": "/tmp"}]
+    cluster.apply(chaosd.shop, [web, service])
+    cluster.pod_uids(chaosd.shop, WEB)
+    assert nodes_of(cluster, chaosd.shop).count(spare_node) == 1
+
+    kill = chaosd.wait_for_verdict(chaosd.ask("attempt", "drain")["intent"])
+
+    assert (kill["action"], kill["verdict"]) == ("drain", "recovered")
+    assert spare_node not in nodes_of(cluster, chaosd.shop)
+
+
 def test_a_node_is_returned_although_its_ledger_was_deleted(
     cluster: Cluster, spare_node: str, chaosd: Release
 ) -> None:

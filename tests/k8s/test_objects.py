@@ -114,7 +114,7 @@ def test_what_ties_a_pod_to_its_node() -> None:
         {"name": "config", "configMap": {"name": "c"}},
     ]
     pod = sent(Pod, spec={"volumes": volumes})
-    assert (pod.empty_dirs, pod.host_paths) == (("scratch",), ("logs",))
+    assert pod.host_paths == ("logs",)
     assert pod.claims == ("data-0", "web-tmp")
 
 

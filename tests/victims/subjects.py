@@ -5,6 +5,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import msgspec
+from msgspec import structs
 
 from chaosd.config.model import Action, Configuration, Limits, OptIn, Policy, Select, TargetKind
 from chaosd.k8s.budgets import Budget, BudgetSpec, BudgetStatus
@@ -22,6 +23,7 @@ from chaosd.k8s.pods import (
     ResourceNeeds,
     Running,
     Volume,
+    VolumeMount,
 )
 from chaosd.k8s.quantity import Quantities
 from chaosd.k8s.selector import Selector
@@ -189,7 +191,9 @@ def pod(number: int = 1, /, **changes: Any) -> Pod:
             for name in changes.pop("claims", ())
         ),
     )
+    mounts = tuple(VolumeMount(volume.name, f"/{volume.name}") for volume in volumes)
     web = container("registry.example/web:1.2", ("web", "--port=80"), (80,))
+    web = structs.replace(web, volume_mounts=mounts or None)
     spec = PodSpec(
         node_name=changes.pop("node", "n1"),
         containers=changes.pop("containers", (web,)),

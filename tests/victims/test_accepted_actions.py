@@ -83,6 +83,7 @@ def test_a_misspelt_key_spares_the_workload():
 )
 def test_a_short_grace_period_needs_the_consent_to_a_crash(grace, listed, kills):
     scene, process = started(policy(grace_period_seconds=grace), {"namespace": listed})
+    annotate(scene.cluster, "workload", "evict, crash")  # without a Service, it is a worker
     process.attempt()
     assert len(scene.victims()) == kills
 

@@ -6,6 +6,7 @@ from typing import override
 
 from msgspec.structs import replace
 
+from chaosd.actions import facts_of
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import Answered, NotSent, ServerFault
 from chaosd.config.model import (
@@ -29,6 +30,7 @@ from chaosd.victims.etcd.clusters import EtcdClusters
 from chaosd.victims.etcd.health import MEMBER, Member, choose_next_leader, role_reasons
 from chaosd.victims.etcd.placement import peer_port_on, pods_serving
 from chaosd.victims.helper_reach import room_reasons, unsupported_node_reasons
+from chaosd.victims.hit import Hit
 from chaosd.victims.opt_in import eviction_opt_outs, label_state, vetoes
 from chaosd.victims.platforms import Feature, obstacle_on
 from chaosd.victims.pod.eviction import fence_step, read_consent_reasons, recheck_pod, send_step
@@ -44,7 +46,6 @@ from chaosd.victims.target import (
     pod_victim,
 )
 from chaosd.victims.unseen import read_budgets, recheck_budgets
-from chaosd.victims.witness.claims import Hit, is_abrupt
 from chaosd.victims.witness.search import WitnessSearch
 from chaosd.victims.workloads import pods_on, read_workload_key, read_workload_object, workload_of
 
@@ -188,8 +189,7 @@ class EtcdTarget(Target):
             workload if key == owner and workload else read_workload_object(self._reads, key, pod)
         )
         budgets = read_budgets(self._reads, scope, pod.namespace) if respects_budgets else ()
-        is_sudden = is_abrupt(scope.policy, pod, is_evicted=True)
-        hits = [Hit(claimant, [pod], is_sudden)] if claimant else []
+        hits = [Hit.of(facts_of(Action.EVICT), scope.policy, claimant, [pod])] if claimant else []
         claims, unguarded = WitnessSearch(self._reads).claims(hits)
         unhealthy = unhealthy_reasons(workload) if workload else ()
         return Examined(

@@ -7,12 +7,14 @@ https://kubernetes.io/docs/tasks/administer-cluster/safely-drain-node/
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import timedelta
 
 from msgspec import Struct, field
 
 from chaosd.config.model import Action, NodeRules, OptIn
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.cloudnative_pg import as_standby, is_left_by_switchover, is_primary
+from chaosd.k8s.data import is_stateful_set
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.k8s.owner_keys import PAUSED_UNTIL, WINDOWS, read_key
 from chaosd.k8s.pods import HELPER_LABEL, Pod
@@ -26,6 +28,7 @@ from chaosd.victims.opt_in import UNMARKED, OptInState, eviction_opt_outs, opt_i
 from chaosd.victims.target import Scope
 
 _MAX_DETAILS_PER_CODE = 3
+_TIME_TO_SYNC = timedelta(minutes=1)
 _DRILL_LABEL = ("app.kubernetes.io/name", "chaosd-restore-drill")
 
 
@@ -51,6 +54,8 @@ class Surroundings(Struct, frozen=True, kw_only=True):
     """The pod that this process runs in."""
     jobs: Mapping[str, Workload] = field(default_factory=dict)
     """The Jobs of the pods, by UID."""
+    with_own_data: frozenset[str] = frozenset()
+    """The UIDs of the pods whose replacements would lack some of their data."""
     evicts: bool = True
     """Whether pods are moved away before the node goes down."""
     scope: Scope | None = None
@@ -209,6 +214,16 @@ def _pod_reasons(
         yield from vetoes(surroundings.opt_in, subject, state)
     yield from surroundings.unreadable.get(workload, ()) if workload else ()
     yield from eviction_opt_outs("the pod", pod.annotations)
+    scope = surroundings.scope
+    is_reset = action is Action.REBOOT and not surroundings.evicts
+    # A reset syncs no disk. Without the file of its network, a pod stays stuck after the reboot.
+    if (
+        is_reset
+        and scope
+        and scope.now - pod.placed < _TIME_TO_SYNC
+        and HELPER_LABEL not in pod.labels
+    ):
+        yield Reason(Code.TOO_YOUNG, "a reset could leave a pod stuck that is under a minute old")
     if is_left_by_drain(pod):
         return
     # What would not come back, or not with its data.
@@ -218,6 +233,8 @@ def _pod_reasons(
         yield Reason(Code.LOCAL_STORAGE, "data on the node itself (a writable hostPath)")
     if any(f"{pod.namespace}/{claim}" in surroundings.local_claims for claim in pod.claims):
         yield Reason(Code.LOCAL_STORAGE, "a claim bound to a volume that no other node can use")
-    if pod.empty_dirs and not rules.empty_dir:
+    # For a StatefulSet, only its owner can consent, and `foresee_harms` asks for that.
+    is_stateful = workload in surroundings.workloads and is_stateful_set(workload)
+    if pod.uid in surroundings.with_own_data and not (is_stateful or rules.empty_dir):
         detail = "data in an emptyDir, spared unless node.emptyDir is true"
         yield Reason(Code.LOCAL_STORAGE, detail)

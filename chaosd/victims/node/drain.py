@@ -21,6 +21,7 @@ from chaosd.calls import Forbidden
 from chaosd.config.model import Action, BudgetMode
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.cloudnative_pg import is_primary
+from chaosd.k8s.data import has_data_in_pod
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.nodes import DRAIN_TAINT, Node
 from chaosd.k8s.pods import Pod, Taint
@@ -30,6 +31,7 @@ from chaosd.reasons import Reason
 from chaosd.text import listed, several
 from chaosd.victims.budgets import budget_reasons, budgets_after_eviction, budgets_of
 from chaosd.victims.node.blockers import is_left_by_drain
+from chaosd.victims.node.contents import read_contents
 from chaosd.victims.node.drawn import DrawnNode
 from chaosd.victims.node.machine import FINAL_ACTIONS, final_step
 from chaosd.victims.node.switchover import is_untouched, switchover_blocker
@@ -131,11 +133,10 @@ class Drain:
         return Next(why=f"no pod was seen to move: {listed(tries) or 'the chosen pods are gone'}")
 
     def _plan_evictions(self, left: Sequence[Pod]) -> Next:
-        owned = self._drawn.with_workloads(left)
-        to_check = [(pod, key) for pod, key in owned if self._needs_veto_check(pod, key)]
-        if reasons := self._drawn.pod_blockers(owned, to_check):
+        contents = read_contents(self._reads, left, self._needs_veto_check)
+        if reasons := self._drawn.pod_blockers(contents):
             return Next(why=reasons[0].text)
-        workloads = {pod.uid: str(workload) for pod, workload in owned if workload}
+        workloads = {pod.uid: str(workload) for pod, workload in contents.owned if workload}
         running = sorted((pod for pod in left if not pod.deleting), key=str)
         # Any other pod here may be the operator, which has to finish the switchover first.
         if switching := self._unfinished_switchovers(running, workloads):
@@ -201,16 +202,16 @@ class Drain:
             [taint], pod.spec.tolerations or ()
         )
 
-    def _needs_veto_check(self, pod: Pod, workload: WorkloadKey | None) -> bool:
+    def _needs_veto_check(self, pod: Pod, workload: WorkloadKey) -> bool:
         """Whether a pod's workload and namespace must be read again. A veto ends the drain.
 
         They must if the workload was not on the node when it was chosen, or if the pod's last step
-        was stopped before it was sent.
+        was stopped before it was sent. Only its workload tells whether a pod's volume was injected.
         """
         last = self._last_step(pod)
         known = {*self._intent.workloads, *self._intent.struck}
         was_not_sent = last is not None and last.was_not_sent
-        return was_not_sent or str(workload) not in known
+        return was_not_sent or str(workload) not in known or has_data_in_pod(workload, pod)
 
     def _unfinished_switchovers(
         self, running: Sequence[Pod], workloads: Mapping[str, str]

@@ -1,7 +1,9 @@
 """Examine one node that was drawn: all that forbids its drain, and what the drain would hit."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from functools import cached_property
+
+from msgspec.structs import replace
 
 from chaosd.actions import facts_of, skips_drain
 from chaosd.api_client.cluster import ClusterClient
@@ -9,15 +11,14 @@ from chaosd.config.model import Action, BudgetMode
 from chaosd.k8s.budgets import Budget
 from chaosd.k8s.cloudnative_pg import is_primary
 from chaosd.k8s.data import keeps_data
-from chaosd.k8s.meta import NODE, PARTS, WorkloadKey
+from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.nodes import CONTROL_PLANE_ROLES, STATUS_DRAIN_TAINT, Node
 from chaosd.k8s.placed_pods import PlacedPod
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.volumes import PersistentVolume
-from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import StepAction
 from chaosd.reasons import Code, Reason, Reasons, is_only_unchecked, not_checked_here
-from chaosd.victims.consent import data_loss_reasons, node_outage_reasons
+from chaosd.victims.consent import has_own_data, needs_a_serving_pod, node_outage_reasons
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.family import read_families
 from chaosd.victims.helper_reach import room_reasons
@@ -31,6 +32,7 @@ from chaosd.victims.node.blockers import (
     pods_reasons,
 )
 from chaosd.victims.node.cloud import Ec2, OutOfReach
+from chaosd.victims.node.contents import NodeContents, read_contents
 from chaosd.victims.node.destinations import Destinations
 from chaosd.victims.node.eligibility import Fleet, NodeFilter, is_in_service, opt_out_reasons
 from chaosd.victims.node.fates import note_pods
@@ -45,21 +47,15 @@ from chaosd.victims.node.quorum import control_plane_reasons
 from chaosd.victims.node.recovery import pool_lock
 from chaosd.victims.node.switchover import standby_reasons, unplanned_reasons
 from chaosd.victims.opt_in import opt_in_state
+from chaosd.victims.pod.workers import HasRoute, read_harms
 from chaosd.victims.serving import count_serving, list_serving, lost_majority_reasons
-from chaosd.victims.tainted_nodes import TaintedNodes
+from chaosd.victims.tainted_nodes import TaintedNodes, find_blocking_taint
 from chaosd.victims.target import Examined, Impact, Scope, node_victim
 from chaosd.victims.timing import CONTROL_PLANE_LOCK
 from chaosd.victims.unseen import read_budgets
-from chaosd.victims.witness.claims import Claim, Hit, is_abrupt
+from chaosd.victims.witness.claims import Claim
 from chaosd.victims.witness.search import WitnessSearch
-from chaosd.victims.workloads import (
-    BARE,
-    pods_on,
-    read_namespace_states,
-    read_workload,
-    read_workload_object,
-    workload_of,
-)
+from chaosd.victims.workloads import pods_on, read_namespace_states, read_workload, workload_of
 
 _VETOES = (Code.VETOED, Code.WINDOW_CLOSED, Code.BAD_ANNOTATION, Code.UNREADABLE, Code.FORBIDDEN)
 """What can't be read may hold a veto."""
@@ -75,22 +71,25 @@ def read_fleet(reads: ClusterClient, scope: Scope, rules: NodeFilter) -> Fleet:
 
 
 class DrawnNode:
-    """One node, read when it was drawn. Only a termination needs its ``cloud``."""
+    """The checks of one node. They keep nothing but the list of all nodes, so any order will do."""
 
     def __init__(
-        self, reads: ClusterClient, scope: Scope, own: str, name: str, cloud: Ec2 | None = None
+        self,
+        reads: ClusterClient,
+        scope: Scope,
+        own: str,
+        name: str,
+        cloud: Ec2,
+        has_route: HasRoute,
     ) -> None:
-        self._cloud = cloud or Ec2()
+        self.has_route = has_route
+        self._cloud = cloud
         self._reads = reads
         self._scope = scope
         self._policy = scope.policy
         self._rules = NodeFilter(scope.configuration, scope.policy, scope.now)
         self._own = own
         self._name = name
-        self._jobs: Mapping[str, Workload] = {}
-        self._replica_sets: dict[WorkloadKey, list[Workload]] = {}
-        self._workloads: Mapping[WorkloadKey, Workload | None] = {}
-        self._volumes: Sequence[PersistentVolume] = ()
         self._respects_budgets = scope.policy.pdb is not BudgetMode.BYPASS
         # Whether the pods are moved away first.
         self._drains = not skips_drain(scope.policy)
@@ -108,18 +107,26 @@ class DrawnNode:
         """
         pods = pods_on(self._reads, self._name)
         policy = self._policy
-        owned = self.with_workloads(pods)
+        contents = read_contents(self._reads, pods)
+        owned = contents.owned
         budgets = self._respected_budgets(pods)
-        pod_reasons = self._read_pod_reasons(pods, owned, budgets)
+        pod_reasons = self._read_pod_reasons(pods, contents, budgets)
         claims: tuple[Claim, ...] = ()
         if not pod_reasons:
-            claims, pod_reasons = self._read_consent(owned, budgets)
-            pod_reasons = pod_reasons or self._capacity_reasons(pods)
+            hits = contents.list_hits(policy, are_evicted=self._drains)
+            claims, unguarded = WitnessSearch(self._reads).claims(hits)
+            witnessed = {claim.workload for claim in claims}
+            pod_reasons = unguarded or (
+                *self.outage_reasons(contents, budgets),
+                *read_harms(self._reads, self.has_route, self._scope, hits, witnessed),
+            )
+            pod_reasons = pod_reasons or self._capacity_reasons(pods, contents.volumes)
         node = self._reads.node(self._name)
         if node is None:
             return Examined((Reason(Code.GONE, f"there is no node {self._name}"),))
         # If its pods already forbid it, don't list all nodes.
-        reasons = [*self._rules.reasons(node), *(pod_reasons or self.fleet.reasons(node))]
+        obstacles = pod_reasons or (*self.fleet.reasons(node), *self.read_leaving_reasons(contents))
+        reasons = [*self._rules.reasons(node), *obstacles]
         reasons += self._machine_reasons(node, pods)
         if reasons and not is_only_unchecked(tuple(reasons)):
             return Examined(tuple(dict.fromkeys(reasons)))
@@ -128,16 +135,18 @@ class DrawnNode:
         first = StepAction.TAINT
         if not self._drains:
             victim, first = final_step(node, policy.action)
-        outages = foresee_outages(owned, self._workloads, budgets)
+        outages = foresee_outages(owned, contents.workloads, budgets)
         return Examined(
             reasons=tuple(reasons),
             victim=victim,
-            impact=self._impact(node, owned, pool_lock(policy.node.pool, pool)),
+            impact=self._impact(node, contents, pool_lock(policy.node.pool, pool)),
             desired=self.fleet.ready_in_pool(pool),
             first=first,
             undoes=victim if self._drains else None,
             claims=claims,
-            incomplete=self._incomplete_workloads(),
+            incomplete=tuple(
+                str(key) for key, it in contents.workloads.items() if it and it.counts.short
+            ),
             with_data=tuple(
                 dict.fromkeys(str(key) for pod, key in owned if key and keeps_data(key, [pod]))
             ),
@@ -146,16 +155,6 @@ class DrawnNode:
             sudden_loss=None if self._drains else foresee_sudden_loss(owned, outages),
             node_pods=note_pods(node, pods, owned),
         )
-
-    def _read_consent(
-        self, owned: Sequence[Owned], budgets: Sequence[Budget]
-    ) -> tuple[tuple[Claim, ...], Reasons]:
-        """Return the witnesses to ask, and the reasons for a missing witness or consent."""
-        hits = self.hits(owned, are_evicted=self._drains)
-        claims, unguarded = WitnessSearch(self._reads).claims(hits)
-        witnessed = {claim.workload for claim in claims}
-        losses = data_loss_reasons(self._scope, hits, witnessed)
-        return claims, unguarded or (*self.outage_reasons(owned, budgets), *losses)
 
     def recheck_drained(self, node: Node, pods: Sequence[Pod], intent_id: str) -> Reasons:
         """Return what would spare a drained node's machine, if the node were drawn now.
@@ -188,11 +187,12 @@ class DrawnNode:
         """
         if not node.is_of_karpenter:
             return ()
-        owned = self.with_workloads(pods)
+        contents = read_contents(self._reads, pods)
+        owned = contents.owned
         why = "Karpenter may evict all other pods after a partial drain"
         vetoes = tuple(
             Reason(reason.code, f"{reason.detail}; {why}")
-            for reason in self.pod_blockers(owned)
+            for reason in self.pod_blockers(contents)
             if reason.code in _VETOES
         )
         if vetoes or self._policy.node.allow_outage:
@@ -204,39 +204,67 @@ class DrawnNode:
             if serves_workload(pod) and _KEEPS_KARPENTER_OFF in pod.annotations.items()
         }
         owned = [(pod, key) for pod, key in owned if key not in pinned]
-        last_pods = find_last_pods(owned, self._workloads, (), count_ready=self._count_ready)
+        contents = replace(contents, owned=owned)
+        last_pods = self._find_last_pods(contents, ())
         budgets = self._respected_budgets([own[0] for own in last_pods.values()])
-        return self.outage_reasons(owned, budgets, f"{why}, and that")
+        return self.outage_reasons(contents, budgets, f"{why}, and that")
 
     def outage_reasons(
-        self, owned: Sequence[Owned], budgets: Sequence[Budget], cause: str | None = None
+        self, contents: NodeContents, budgets: Sequence[Budget], cause: str | None = None
     ) -> Reasons:
-        """Why the workloads that ``pod_blockers`` has read may not lose all these pods."""
+        """Why the workloads may not lose all these pods: they have no others that are Ready."""
         if self._policy.node.allow_outage:
             return ()
-        last_pods = find_last_pods(
-            owned,
-            self._workloads,
+        last_pods = self._find_last_pods(contents, budgets)
+        return node_outage_reasons(self._scope, last_pods, contents.workloads, cause)
+
+    def _find_last_pods(
+        self, contents: NodeContents, budgets: Sequence[Budget]
+    ) -> dict[WorkloadKey, list[Pod]]:
+        def count_ready(key: WorkloadKey) -> int | None:
+            """Count a custom kind's Ready pods; None if it isn't known how many it should have."""
+            # Its ReplicaSets were read anyway. Finding its pods takes a list of their namespace.
+            if parts := contents.replica_sets.get(key):
+                return sum(part.counts.ready or 0 for part in parts)
+            workload = contents.workloads.get(key)
+            wants_several = workload is not None and (workload.desired or 0) > 1
+            members = read_workload(self._reads, key) if wants_several else None
+            return None if not members or members.uncounted else count_serving(self._scope, members)
+
+        return find_last_pods(
+            contents.owned,
+            contents.workloads,
             budgets,
             stops_machine=facts_of(self._policy.action).stops_machine,
-            count_ready=self._count_ready,
+            count_ready=count_ready,
         )
-        return node_outage_reasons(self._scope, last_pods, self._workloads, cause)
 
-    def _count_ready(self, key: WorkloadKey) -> int | None:
-        """Count a custom kind's Ready pods; None if it isn't known how many it should have."""
-        # Its ReplicaSets were read anyway. To find its pods takes a list of their whole namespace.
-        if parts := self._replica_sets.get(key):
-            return sum(part.counts.ready or 0 for part in parts)
-        members = read_workload(self._reads, key) if self._wants_several(key) else None
-        return None if members is None or members.uncounted else count_serving(self._scope, members)
+    def read_leaving_reasons(self, contents: NodeContents) -> Reasons:
+        """Why a workload needs its pods here: somebody is emptying the nodes of all its others."""
+        if self._policy.node.allow_outage:
+            return ()
+        # A control plane's taints are always there. The check before each eviction includes them.
+        others = [it for it in self.fleet.nodes.values() if it.name != self._name]
+        tainted = [
+            it for it in others if (it.taints or it.spec.unschedulable) and not it.control_plane
+        ]
+        nodes = TaintedNodes(self._reads, self._scope, self._name, known=self.fleet.nodes)
+        for hit in contents.list_hits(self._policy, are_evicted=self._drains):
+            victims = list(filter(serves_workload, hit.pods))
+            # Reading a workload's pods takes two requests, and most clusters have no such node.
+            if not victims or not any(find_blocking_taint(node, victims[0]) for node in tainted):
+                continue
+            uids = {pod.uid for pod in victims}
+            reasons = self.read_last_pod_reasons(uids, hit.workload.key, nodes)
+            # One without any other pod may still be safe by its budget: see `outage_reasons`.
+            if reasons and reasons[0].code is Code.LAST_SERVING_POD:
+                return reasons
+        return ()
 
-    def _wants_several(self, key: WorkloadKey) -> bool:
-        workload = self._workloads.get(key)
-        return workload is not None and (workload.desired or 0) > 1
-
-    def read_last_pod_reasons(self, uid: str, key: WorkloadKey | None) -> Reasons:
-        """Why a drain may not evict this pod now: its workload has no other that serves.
+    def read_last_pod_reasons(
+        self, uids: Container[str], key: WorkloadKey | None, nodes: TaintedNodes | None = None
+    ) -> Reasons:
+        """Why these pods may not go now: their workload has no other that will serve.
 
         Its pods are counted, since its status may not show the last eviction yet.
         """
@@ -246,22 +274,29 @@ class DrawnNode:
         if members is None or members.uncounted:
             return ()
         serving = list(filter(serves_workload, list_serving(self._scope, members)))
-        if [pod.uid for pod in serving] != [uid]:
+        victims = [pod for pod in serving if pod.uid in uids]
+        remaining = [pod for pod in serving if pod.uid not in uids]
+        if not victims or not needs_a_serving_pod(self._scope, members.workload, victims):
             return ()
-        return node_outage_reasons(self._scope, {key: serving}, {key: members.workload})
+        if not remaining:
+            return node_outage_reasons(self._scope, {key: victims}, {key: members.workload})
+        nodes = nodes or TaintedNodes(self._reads, self._scope, drained=self._name)
+        reasons = nodes.reasons(members.workload, remaining)
+        # A majority has a check of its own, which no consent lifts.
+        return tuple(reason for reason in reasons if reason.code is Code.LAST_SERVING_POD)
 
     def _read_pod_reasons(
-        self, pods: Sequence[Pod], owned: Sequence[Owned], budgets: Sequence[Budget]
+        self, pods: Sequence[Pod], contents: NodeContents, budgets: Sequence[Budget]
     ) -> Reasons:
         policy = self._policy
-        reasons = self.pod_blockers(owned)
+        reasons = self.pod_blockers(contents)
         reasons += budget_reasons_of(
             pods, budgets, policy.action, switchover=policy.node.switchover
         )
         return (
             reasons
-            or majority_reasons(owned, self._workloads, budgets)
-            or self.read_majority_reasons(self._first_victims(owned))
+            or majority_reasons(contents.owned, contents.workloads, budgets)
+            or self.read_majority_reasons(self._first_victims(contents.owned))
             or self._read_standby_reasons(self._primaries(pods))
         )
 
@@ -271,11 +306,10 @@ class DrawnNode:
         if set(self._switchovers(pods)) != set(planned):
             return (Reason(Code.CHANGED, "a primary has moved since the node was chosen"),)
         primaries = self._primaries(pods)
-        owned = [(pod, key) for key, pod in primaries.items()]
         moving = [*primaries.values()] if planned else []
         budgets = self._respected_budgets(moving)
         return (
-            self.pod_blockers(owned)
+            self.pod_blockers(read_contents(self._reads, [*primaries.values()]))
             or budget_reasons_of(moving, budgets, self._policy.action, switchover=True)
             or self._read_standby_reasons(primaries)
         )
@@ -302,62 +336,31 @@ class DrawnNode:
         node = self._reads.node(name)
         return node is not None and is_in_service(node) and name not in self._scope.struck
 
-    def pod_blockers(
-        self, owned: Sequence[Owned], to_check: Sequence[Owned] | None = None
-    ) -> Reasons:
-        """The reasons against taking these pods down, apart from budgets and capacity.
-
-        Reads the workloads and namespaces of all of them, or only of those in ``to_check``.
-        """
-        to_check = owned if to_check is None else to_check
+    def pod_blockers(self, contents: NodeContents) -> Reasons:
+        """The reasons against taking these pods down, apart from budgets and capacity."""
         reads = self._reads
         scope = self._scope
-        # Each workload is read by itself, since no server selects by annotations.
-        pod_by_workload = {
-            key: pod for pod, key in to_check if key and key.kind != BARE and not pod.mirror
-        }
-        workloads = {
-            key: read_workload_object(reads, key, pod) for key, pod in pod_by_workload.items()
-        }
-        self._workloads = workloads
-        has_claims = any(pod.claims for pod, _ in to_check)
-        self._volumes = reads.volumes_of(pod for pod, _ in owned if has_claims)
+        owned, workloads = contents.owned, contents.workloads
         surroundings = Surroundings(
             opt_in=scope.configuration.opt_in,
-            namespaces=read_namespace_states(reads, scope) if to_check else {},
+            namespaces=read_namespace_states(reads, scope) if contents.has_read_any else {},
             workloads={
                 key: opt_in_state(workload, scope)
                 for key, workload in workloads.items()
                 if workload
             },
             unreadable={key: workload.against for key, workload in workloads.items() if workload},
-            local_claims=reads.local_claims(self._volumes),
+            local_claims=reads.local_claims(contents.volumes),
             members=declared_pods(scope.configuration, [pod for pod, _ in owned]),
             own=self._own,
-            jobs=self._jobs,
+            jobs=contents.jobs,
+            with_own_data=frozenset(
+                pod.uid for pod, key in owned if key and has_own_data(key, workloads.get(key), pod)
+            ),
             evicts=self._drains,
             scope=scope,
         )
         return pods_reasons(owned, surroundings, self._policy.action, self._policy.node)
-
-    def hits(self, owned: Sequence[Owned], *, are_evicted: bool) -> list[Hit]:
-        """The workloads that lose a pod, of those that ``pod_blockers`` has read.
-
-        ``are_evicted`` says whether a drain comes first.
-        """
-        stops_machine = facts_of(self._policy.action).stops_machine
-        lost: dict[WorkloadKey, list[Pod]] = {}
-        for pod, key in owned:
-            is_moved = are_evicted and not is_left_by_drain(pod)
-            if key and not pod.finished and (is_moved or stops_machine):
-                lost.setdefault(key, []).append(pod)
-        hits = []
-        for key, pods in lost.items():
-            is_evicted = are_evicted and not any(map(is_left_by_drain, pods))
-            is_sudden = any(is_abrupt(self._policy, pod, is_evicted=is_evicted) for pod in pods)
-            if workload := self._workloads.get(key):
-                hits.append(Hit(workload, pods, is_sudden, is_evicted))
-        return hits
 
     def lasting_reasons(self, node: Node) -> Reasons:
         """The reasons against touching this node that its own drain can't have caused."""
@@ -399,25 +402,12 @@ class DrawnNode:
         """A namespace's budgets, less what chaosd's other kills have used up."""
         return read_budgets(self._reads, self._scope, namespace)
 
-    def with_workloads(self, pods: Sequence[Pod]) -> list[Owned]:
-        """Pair each pod with its workload, following ReplicaSets and Jobs to their owners."""
-        owned = [(pod, workload_of(pod)) for pod in pods]
-        lists = dict.fromkeys((key.kind, key.namespace) for _, key in owned if key.kind in PARTS)
-        parts = [part for kind, namespace in lists for part in self._reads.parts(kind, namespace)]
-        self._jobs = {part.uid: part for part in parts if part.kind == "Job"}
-        owners = {part.key: part.owner.key(part.key.namespace) for part in parts if part.owner}
-        self._replica_sets = {}
-        for part in parts:
-            if part.kind == "ReplicaSet" and part.owner:
-                self._replica_sets.setdefault(owners[part.key], []).append(part)
-        return [(pod, owners.get(key, key)) for pod, key in owned]
-
-    def _impact(self, node: Node, owned: Sequence[Owned], pool: str) -> Impact:
+    def _impact(self, node: Node, contents: NodeContents, pool: str) -> Impact:
         """What goes down: the pods that a drain would evict, and the machine if it is hit."""
-        down = [(pod, workload) for pod, workload in owned if not is_left_by_drain(pod)]
+        down = [(pod, workload) for pod, workload in contents.owned if not is_left_by_drain(pod)]
         stops_machine = self._policy.action is not Action.DRAIN
         quorum_locks = (CONTROL_PLANE_LOCK,) if stops_machine and node.control_plane else ()
-        hit = (self._workloads.get(key) for _, key in down if key)
+        hit = (contents.workloads.get(key) for _, key in down if key)
         families = read_families(self._reads, filter(None, hit)).values()
         return Impact(
             pods=tuple(str(pod) for pod, _ in down),
@@ -429,22 +419,20 @@ class DrawnNode:
             relatives=tuple(dict.fromkeys(key for family in families for key in family.keys)),
         )
 
-    def _incomplete_workloads(self) -> tuple[str, ...]:
-        workloads = self._workloads.items()
-        return tuple(str(key) for key, workload in workloads if workload and workload.counts.short)
-
     def _respected_budgets(self, pods: Sequence[Pod]) -> Sequence[Budget]:
         if not self._respects_budgets:
             return ()
         namespaces = dict.fromkeys(pod.namespace for pod in pods if not pod.finished)
         return [budget for namespace in namespaces for budget in self.read_budgets(namespace)]
 
-    def _capacity_reasons(self, pods: Sequence[PlacedPod]) -> Reasons:
-        """Why the pods that ``pod_blockers`` has checked would not fit elsewhere."""
+    def _capacity_reasons(
+        self, pods: Sequence[PlacedPod], volumes: Sequence[PersistentVolume]
+    ) -> Reasons:
+        """Why the pods, which have these volumes, would not fit elsewhere."""
         if not self._drains and self._policy.action is Action.REBOOT:
             return ()  # what it takes down comes back where it was
         down = [pod for pod in pods if not is_left_by_drain(pod)]
-        return self.find_destinations(self._volumes).reasons(down)
+        return self.find_destinations(volumes).reasons(down)
 
     def find_destinations(self, volumes: Sequence[PersistentVolume]) -> Destinations:
         """Begin to find other nodes for its pods, which have these ``volumes``."""

@@ -40,6 +40,7 @@ from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.pod.eviction import recheck_pod
 from chaosd.victims.pod.replacement import read_replacement_reasons
 from chaosd.victims.pod.target import PodTarget
+from chaosd.victims.pod.workers import HasRoute
 from chaosd.victims.serving import outage_reasons
 from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Candidate, Examined, Scope
@@ -78,7 +79,7 @@ class PodChoice:
         self._reads = reads
         self._scope = eviction_scope(scope)
         self._rules = Filter(self._scope, own)
-        self._target = PodTarget(reads, own)
+        self._target = PodTarget(reads, own, drawn_node.has_route)
         self._node = node
         self._drawn_node = drawn_node
         taint_key = STATUS_DRAIN_TAINT if scope.policy.node.status_taint else DRAIN_TAINT
@@ -243,7 +244,13 @@ def _as_if_closed(node: Node) -> Node:
 
 
 def recheck_move(
-    reads: ClusterClient, scope: Scope, own: str, intent: Intent, step: Step, node: Node
+    reads: ClusterClient,
+    scope: Scope,
+    own: str,
+    intent: Intent,
+    step: Step,
+    node: Node,
+    has_route: HasRoute,
 ) -> Reasons:
     """Return why a chosen pod must stay after all. Raises CallFailed."""
     scope = eviction_scope(scope)
@@ -259,5 +266,5 @@ def recheck_move(
         or (*drawn.shared(), *drawn.reasons(pod), *_role_reasons(scope, pod))
         or read_replacement_reasons(reads, drawn, pod, _as_if_closed(node))
         or budget_reasons(pod, read_budgets(reads, scope, pod.namespace))
-        or recheck_pod(reads, scope, intent, step, drawn)
+        or recheck_pod(reads, scope, intent, step, drawn, has_route=has_route)
     )

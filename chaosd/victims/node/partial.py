@@ -17,6 +17,7 @@ from chaosd.ledger.partial_drain import PartialDrain, SomeWorkloads
 from chaosd.reasons import Code, Reason
 from chaosd.victims.budgets import budget_reasons
 from chaosd.victims.node.blockers import is_left_by_drain
+from chaosd.victims.node.contents import read_contents
 from chaosd.victims.node.drawn import DrawnNode
 from chaosd.victims.node.eligibility import Fleet, NodeFilter
 from chaosd.victims.node.fates import note_pods
@@ -29,12 +30,13 @@ from chaosd.victims.workloads import pods_on, read_workload_object
 type _PodsByWorkload = Mapping[WorkloadKey, Sequence[Pod]]
 
 
-def examine_partial_drain(reads: ClusterClient, scope: Scope, own: str, name: str) -> Examined:
+def examine_partial_drain(
+    reads: ClusterClient, scope: Scope, own: str, name: str, drawn: DrawnNode
+) -> Examined:
     """Apply the rules about the node itself, and choose the pods that move. Raises CallFailed."""
     node = reads.node(name)
     if node is None:
         return Examined((Reason(Code.GONE, f"there is no node {name}"),))
-    drawn = DrawnNode(reads, scope, own, name)
     pods = pods_on(reads, name)
     rules = NodeFilter(scope.configuration, scope.policy, scope.now)
     if reasons := (*rules.reasons(node), *primary_reasons(pods)):
@@ -42,7 +44,7 @@ def examine_partial_drain(reads: ClusterClient, scope: Scope, own: str, name: st
     evictable = sorted((pod for pod in pods if not is_left_by_drain(pod)), key=str)
     if reasons := drawn.read_karpenter_vetoes(node, evictable):
         return Examined(reasons)
-    owned = drawn.with_workloads(evictable)
+    owned = read_contents(reads, evictable, lambda *_: False).owned
     by_workload: dict[WorkloadKey, list[PlacedPod]] = {}
     for pod, (_, key) in zip(evictable, owned, strict=True):
         if key:

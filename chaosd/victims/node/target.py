@@ -13,9 +13,9 @@ from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.ledger.node_pods import NodePods
 from chaosd.reasons import Code, Reason
-from chaosd.victims.consent import data_loss_reasons
 from chaosd.victims.helper import read_admission_reasons
 from chaosd.victims.node.cloud import Ec2, fence_machine
+from chaosd.victims.node.contents import read_contents
 from chaosd.victims.node.drain import Drain
 from chaosd.victims.node.drawn import DrawnNode, read_fleet
 from chaosd.victims.node.eligibility import NodeFilter, claim_reasons
@@ -32,6 +32,7 @@ from chaosd.victims.pod.eviction import (
     result_after_conflict,
     send_step,
 )
+from chaosd.victims.pod.workers import HasRoute, has_no_route, read_harms
 from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, Struck, Target, Undone
 from chaosd.victims.unseen import recheck_budgets
 from chaosd.victims.witness.claims import recheck_claims
@@ -53,7 +54,9 @@ class NodeTarget(Target):
         own: str = "",
         cloud: Ec2 = Ec2(),  # noqa: B008 - it holds no state and opens no connection
         namespace: str = "",
+        has_route: HasRoute = has_no_route,
     ) -> None:
+        self._has_route = has_route
         self._reads = reads
         self._own = own
         self._cloud = cloud
@@ -78,9 +81,11 @@ class NodeTarget(Target):
 
     @override
     def examine(self, scope: Scope, candidate: Candidate) -> Examined:
+        name = candidate.workload.name
+        drawn = self._draw_node(scope, name)
         if scope.policy.node.partial:
-            return examine_partial_drain(self._reads, scope, self._own, candidate.workload.name)
-        return self._draw_node(scope, candidate.workload.name).examine()
+            return examine_partial_drain(self._reads, scope, self._own, name, drawn)
+        return drawn.examine()
 
     @override
     def next(self, scope: Scope, intent: Intent) -> Next:
@@ -110,25 +115,27 @@ class NodeTarget(Target):
             # Not in `examine`: people run that too, and only chaosd's account is admitted.
             reasons += read_admission_reasons(self._reads, intent.helper, StepAction.REBOOT)
         if step.action in FINAL_ACTIONS:
-            owned = drawn.with_workloads(pods_on(self._reads, node.name))
+            contents = read_contents(self._reads, pods_on(self._reads, node.name))
             reasons += claim_reasons(node)
-            reasons += drawn.pod_blockers(owned)
-            hits = drawn.hits(owned, are_evicted=False)
+            reasons += drawn.pod_blockers(contents)
+            hits = contents.list_hits(scope.policy, are_evicted=False)
             reasons += recheck_claims(intent, hits)
-            reasons += data_loss_reasons(scope, hits, intent.witnesses)
-            reasons += drawn.outage_reasons(owned, ())
-            reasons += drawn.read_majority_reasons({pod.uid: key for pod, key in owned})
+            reasons += read_harms(self._reads, self._has_route, scope, hits, intent.witnesses)
+            reasons += drawn.outage_reasons(contents, ()) or drawn.read_leaving_reasons(contents)
+            reasons += drawn.read_majority_reasons({pod.uid: key for pod, key in contents.owned})
             reasons += drawn.read_quorum_reasons(node)
         if reasons or step.victim.kind == NODE:
             return Examined(reasons, replace(step.victim, resource_version=node.resource_version))
         if intent.is_partial_drain:
-            reasons = recheck_move(self._reads, scope, self._own, intent, step, node)
+            reasons = recheck_move(
+                self._reads, scope, self._own, intent, step, node, self._has_route
+            )
             return Examined(reasons, step.victim)
         key = WorkloadKey.parse(step.workload) if step.workload else None
-        reasons = recheck_pod(self._reads, scope, intent, step)
+        reasons = recheck_pod(self._reads, scope, intent, step, has_route=self._has_route)
         reasons = reasons or drawn.read_majority_reasons({step.victim.uid: key})
         reasons = reasons or recheck_budgets(self._reads, scope, intent, step)
-        return Examined(reasons or drawn.read_last_pod_reasons(step.victim.uid, key), step.victim)
+        return Examined(reasons or drawn.read_last_pod_reasons({step.victim.uid}, key), step.victim)
 
     @override
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:
@@ -210,4 +217,4 @@ class NodeTarget(Target):
         return read_fates(self._reads, intent, now, workloads)
 
     def _draw_node(self, scope: Scope, name: str) -> DrawnNode:
-        return DrawnNode(self._reads, scope, self._own, name, self._cloud)
+        return DrawnNode(self._reads, scope, self._own, name, self._cloud, self._has_route)

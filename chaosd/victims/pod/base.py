@@ -1,10 +1,11 @@
 """What each action against pods has to provide. :mod:`chaosd.victims.pod.actions` lists them."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Callable, Container, Sequence
 from datetime import datetime
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd.actions import facts_of_step
 from chaosd.api_client.cluster import ClusterClient
@@ -16,11 +17,10 @@ from chaosd.k8s.pods import Pod
 from chaosd.ledger.action_state import Freeze
 from chaosd.ledger.ledger import Intent, Step, StepAction
 from chaosd.reasons import Reasons
-from chaosd.victims.consent import data_loss_reasons
 from chaosd.victims.eligibility import job_reasons
+from chaosd.victims.hit import Hit
 from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.target import Examined, Impact, Next, Struck, Undone, pod_victim
-from chaosd.victims.witness.claims import Hit, is_abrupt
 from chaosd.victims.witness.search import WitnessSearch
 from chaosd.victims.workloads import WorkloadPods
 
@@ -37,6 +37,8 @@ class Chosen(Struct, frozen=True):
     """Those of its namespace; none under ``pdb: bypass``."""
     siblings: Sequence[WorkloadPods]
     witnesses: WitnessSearch
+    read_harms: Callable[[Sequence[Hit], Container[str]], Reasons]
+    """Given the keys of the workloads that have a witness, says which consent is missing."""
 
 
 class PodAction(ABC):
@@ -93,12 +95,11 @@ def plan_kill(chosen: Chosen, first: StepAction, pods: Sequence[Pod] = ()) -> Ex
     keeps_pod = facts_of_step(first).keeps_pod
     if would_fail := job_reasons(workload, len(pods), evicted=not keeps_pod):
         return Examined(would_fail)
-    is_evicted = facts_of_step(first).is_graceful
-    is_sudden = any(is_abrupt(drawn.rules.policy, pod, is_evicted=is_evicted) for pod in pods)
-    hit = Hit(workload, drawn.pods, is_sudden)
+    hit = Hit.of(facts_of_step(first), drawn.rules.policy, workload, pods)
+    hit = replace(hit, pods=drawn.pods, container=chosen.container or None)
     claims, unguarded = chosen.witnesses.claims([hit])
     witnessed = {claim.workload for claim in claims}
-    if reasons := unguarded or data_loss_reasons(drawn.rules.scope, [hit], witnessed):
+    if reasons := unguarded or chosen.read_harms([hit], witnessed):
         return Examined(reasons)
     paths = tuple(map(str, pods))
     keys = (str(chosen.key),)

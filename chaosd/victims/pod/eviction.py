@@ -7,6 +7,8 @@ and their steps that need a helper pod are passed on to :mod:`chaosd.victims.hel
 from collections.abc import Callable
 from datetime import datetime
 
+from msgspec.structs import replace
+
 from chaosd.actions import facts_of_step
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import (
@@ -25,9 +27,10 @@ from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import AHEAD, NOT_SENT, Intent, Step, StepAction, StepState, Victim
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims import helper
-from chaosd.victims.consent import data_loss_reasons
+from chaosd.victims.consent import foresee_harms
 from chaosd.victims.eligibility import etcd_signs, unhealthy_reasons
 from chaosd.victims.etcd.placement import declared_pods
+from chaosd.victims.hit import Hit
 from chaosd.victims.opt_in import (
     UNMARKED,
     eviction_opt_outs,
@@ -37,9 +40,10 @@ from chaosd.victims.opt_in import (
     unaccepted_reasons,
     vetoes,
 )
+from chaosd.victims.pod.workers import HasRoute, has_no_route, read_harms
 from chaosd.victims.target import Scope, Struck
 from chaosd.victims.timing import not_after
-from chaosd.victims.witness.claims import Hit, is_abrupt, recheck_claims
+from chaosd.victims.witness.claims import recheck_claims
 from chaosd.victims.workloads import (
     WorkloadPods,
     read_namespace_state,
@@ -75,6 +79,7 @@ def recheck_pod(
     current: WorkloadPods | None = None,
     *,
     is_member: bool = False,
+    has_route: HasRoute = has_no_route,
 ) -> Reasons:
     """Check the pod, its workload and its namespace for vetoes right before the step.
 
@@ -96,14 +101,21 @@ def recheck_pod(
         return (Reason(Code.LOOKS_LIKE_ETCD, ", ".join(signs)),)  # by the newest configuration
     workload = current.workload if current and listed else None
     workload = workload or read_workload_object(reads, read_workload_key(reads, pod), pod)
-    is_evicted = facts_of_step(step.action).is_graceful
-    is_sudden = is_abrupt(scope.policy, pod, is_evicted=is_evicted)
-    hits = [Hit(workload, [pod], is_sudden, is_evicted)] if workload else []
+    facts = facts_of_step(step.action)
+    hits = []
+    if workload:
+        hit = Hit.of(facts, scope.policy, workload, [pod])
+        pods = current.pods if current and listed else hit.pods
+        container = victim.container or None
+        hits = [replace(hit, pods=pods, is_evicted=facts.is_graceful, container=container)]
     objections = _read_vetoes(reads, scope, pod, workload)
     if is_last_resort(intent, step):  # whoever accepted the freeze has accepted this
         objections = tuple(it for it in objections if it.code is not Code.ACTION_NOT_ACCEPTED)
+    elif facts.lasts and step.state is not StepState.RESERVED:
+        # Ending a fault early would save no job, and this is asked every two seconds.
+        objections += foresee_harms(scope, hits, intent.witnesses, {})
     elif not is_member:
-        objections += data_loss_reasons(scope, hits, intent.witnesses)
+        objections += read_harms(reads, has_route, scope, hits, intent.witnesses)
     return (
         *objections,
         *(() if is_last_resort(intent, step) else recheck_claims(intent, hits)),

@@ -13,12 +13,11 @@ from chaosd.victims.pod.roles import Roles, read_roles, recheck_role
 from chaosd.victims.pod.rollout import recheck_spec
 from chaosd.victims.pod.siblings import read_standbys
 from chaosd.victims.pod.take import recheck_consent
-from chaosd.victims.pod.workers import HasRoute, read_worker_reasons
+from chaosd.victims.pod.workers import HasRoute
 from chaosd.victims.serving import outage_reasons
 from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Scope
 from chaosd.victims.unseen import recheck_budgets
-from chaosd.victims.witness.claims import Hit
 from chaosd.victims.workloads import WorkloadPods, read_workload
 
 
@@ -34,11 +33,8 @@ def recheck_step(
         return own_reasons
     if facts_of_step(step.action).lasts and step.state is not StepState.RESERVED:
         return recheck_hold(reads, scope, intent, step, current)
-    hit = Hit(current.workload, current.pods, is_abrupt=True) if current else None
-    container = step.victim.container
     return (
-        recheck_pod(reads, scope, intent, step, current)
-        or (hit and read_worker_reasons(reads, has_route, scope, hit, container, intent.witnesses))
+        recheck_pod(reads, scope, intent, step, current, has_route=has_route)
         or recheck_budgets(reads, scope, intent, step)
         or _recheck_workload(reads, scope, intent, step, current)
     )

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Sequence
 from datetime import datetime
+from functools import partial
 from typing import override
 
 from msgspec.structs import astuple, replace
@@ -19,7 +20,7 @@ from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.family import read_family
 from chaosd.victims.helper_owners import HelperOwners
 from chaosd.victims.pod.actions import lasting_action, pod_action
-from chaosd.victims.pod.base import Chosen, PodAction
+from chaosd.victims.pod.base import Chosen
 from chaosd.victims.pod.drawn import (
     DrawnWorkload,
     container_of,
@@ -34,14 +35,13 @@ from chaosd.victims.pod.roles import read_roles
 from chaosd.victims.pod.siblings import read_standbys
 from chaosd.victims.pod.strays import end_strays
 from chaosd.victims.pod.take import next_pod
-from chaosd.victims.pod.workers import HasRoute, read_worker_reasons
+from chaosd.victims.pod.workers import HasRoute, has_no_route, read_harms
 from chaosd.victims.recovery import read_recovery
 from chaosd.victims.serving import outage_reasons
 from chaosd.victims.shared_surveys import SharedSurveys
 from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, Struck, Target, Undone
 from chaosd.victims.unseen import read_budgets
-from chaosd.victims.witness.claims import Hit
 from chaosd.victims.witness.identity import read_witness_pod_reasons
 from chaosd.victims.witness.search import WitnessSearch
 from chaosd.victims.workloads import (
@@ -66,7 +66,7 @@ class PodTarget(Target):
         self,
         reads: ClusterClient,
         own: str = "",
-        has_route: HasRoute = lambda *_: False,
+        has_route: HasRoute = has_no_route,
         surveys: SharedSurveys | None = None,
     ) -> None:
         self._surveys = surveys
@@ -164,21 +164,12 @@ class PodTarget(Target):
         if container and (reasons := read_helper_reasons(self._reads, drawn, pod, node, container)):
             return Examined(reasons)
         witnesses = drawn.witnesses or WitnessSearch(self._reads)
-        chosen = Chosen(drawn, key, pod, container, budgets, siblings, witnesses)
-        return self._plan(scope, action, chosen)
-
-    def _plan(self, scope: Scope, action: PodAction, chosen: Chosen) -> Examined:
-        """Plan the action, which finds any witness. Without one, a worker needs consent."""
-        drawn = chosen.drawn
+        harms = partial(read_harms, self._reads, self._has_route, scope)
+        chosen = Chosen(drawn, key, pod, container, budgets, siblings, witnesses, harms)
         planned = action.plan(chosen)
-        hit = Hit(drawn.workload, drawn.pods, is_abrupt=True)
-        witnessed = {claim.workload for claim in planned.claims}
-        reasons = planned.reasons or read_worker_reasons(
-            self._reads, self._has_route, scope, hit, chosen.container, witnessed
+        return (
+            planned if planned.reasons else replace(planned, annotations=read_keys(drawn.workload))
         )
-        if reasons:
-            return Examined(reasons)
-        return replace(planned, annotations=read_keys(drawn.workload))
 
     @override
     def next(self, scope: Scope, intent: Intent) -> Next:

@@ -1,4 +1,4 @@
-"""Find out before a crash or a freeze whether its victim is a worker, whose jobs it could lose.
+"""Find out whether a victim is a worker, and with that, which harms a step could cause.
 
 This goes by the selectors of Services, so it needs no permission beyond that for witnesses. In
 doubt, a workload is a worker.
@@ -16,36 +16,47 @@ from chaosd.k8s.pods import Pod
 from chaosd.k8s.services import SelectingService
 from chaosd.k8s.workers import find_job_runner, is_worker
 from chaosd.reasons import Reasons
-from chaosd.victims.consent import NO_SERVICE, job_loss_reason, may_lose_jobs
+from chaosd.victims.consent import NO_SERVICE, foresee_harms, may_lose_jobs
+from chaosd.victims.hit import Hit
 from chaosd.victims.target import Scope
-from chaosd.victims.witness.claims import Hit
 
 type HasRoute = Callable[[str, Collection[str]], bool]
 """Says whether an Ingress or an HTTPRoute is known to lead to one of a namespace's Services."""
 
 
-def read_worker_reasons(
+def has_no_route(*_: object) -> bool:
+    """The ``HasRoute`` that reads nothing, so that more workloads count as workers."""
+    return False
+
+
+def read_harms(
     reads: ClusterClient,
     has_route: HasRoute,
     scope: Scope,
-    hit: Hit,
-    container: str,
+    hits: Sequence[Hit],
     witnessed: Container[str],
 ) -> Reasons:
-    """A reason if ``container`` belongs to a worker that lacks consent. Raises CallFailed."""
-    if not may_lose_jobs(scope, hit, witnessed):
-        return ()
-    sign = _read_sign(reads, has_route, hit, container)
-    return (job_loss_reason(scope.policy, hit.workload.key, sign),) if sign else ()
+    """Return what :func:`foresee_harms` has against these hits. Raises CallFailed."""
+    workers = {}
+    for hit in hits:
+        if may_lose_jobs(scope, hit, witnessed) and (sign := _read_sign(reads, has_route, hit)):
+            workers[str(hit.workload.key)] = sign
+    return foresee_harms(scope, hits, witnessed, workers)
 
 
-def _read_sign(reads: ClusterClient, has_route: HasRoute, hit: Hit, container: str) -> str | None:
+def _read_sign(reads: ClusterClient, has_route: HasRoute, hit: Hit) -> str | None:
     """Say why the workload is a worker; None if it is a server or a data store."""
     workload = hit.workload
-    named = (each for pod in hit.pods for each in pod.containers if each.name == container)
-    command = next((each.command_line for each in named), ())
+    commands = dict.fromkeys(
+        container.command_line
+        for pod in hit.pods
+        for container in pod.containers
+        if hit.container in (None, container.name)
+    )
+    command = next(filter(find_job_runner, commands), ())
     runner = find_job_runner(command)
-    if runner is None and keeps_data(workload.key, hit.pods):
+    # Nearly every node has some pod without a Service, so for a node's death that is no sign.
+    if runner is None and (hit.dies_with_node or keeps_data(workload.key, hit.pods)):
         return None
     try:
         behind = [

@@ -1,10 +1,9 @@
 """Which workloads have a witness that must be asked, and what their owners allow. Pure."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 
 from msgspec import Struct
 
-from chaosd.config.model import Policy
 from chaosd.k8s.owner_keys import ALLOW_DATA_LOSS, WITNESS, has_consent, read_key
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
@@ -12,17 +11,7 @@ from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.witnessed import Baseline, Counters
 from chaosd.reasons import Code, Reason, Reasons
-
-
-class Hit(Struct, frozen=True):
-    """A workload that an action would take pods from."""
-
-    workload: Workload
-    pods: Sequence[Pod]
-    """Those of its pods that were read."""
-    is_abrupt: bool
-    is_evicted: bool = False
-    """Whether a drain moves those pods, so that none goes down with its machine."""
+from chaosd.victims.hit import Hit
 
 
 class Claim(Struct, frozen=True):
@@ -33,12 +22,6 @@ class Claim(Struct, frozen=True):
     """Whether its pods get less time to shut down than they ask for."""
     allows_loss: bool
     is_evicted: bool = False
-
-
-def is_abrupt(policy: Policy, pod: Pod, *, is_evicted: bool) -> bool:
-    """Whether a pod gets less time to shut down than it asks for."""
-    grace = policy.grace_period_seconds
-    return not is_evicted or (grace is not None and grace < pod.grace_seconds)
 
 
 def named_witness(workload: Workload, pods: Iterable[Pod] = ()) -> str | None:

@@ -13,8 +13,9 @@ from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped
+from chaosd.victims.hit import Hit
 from chaosd.victims.pod.siblings import Siblings
-from chaosd.victims.witness.claims import Claim, Hit, claim_of, named_witness
+from chaosd.victims.witness.claims import Claim, claim_of, named_witness
 from chaosd.victims.witness.served import may_be_witness_for
 
 

@@ -70,6 +70,8 @@ class Stage:
     def kill(self, action: str, fleet: Sequence[Member], then: Callable[[Machine], None]) -> Death:
         """Have the node killed, do what comes ``then``, and wait for all measurements."""
         chaosd, cluster = self.chaosd, self.chaosd.cluster
+        if action == "reboot":
+            cluster.wait_until_pods_are_old(self.machine.name)
         for front in (each for each in fleet if "--backend=spread" in each.command):
             connect_to_node(cluster, chaosd.shop, front, self.machine.name)
         known = {kill["id"] for kill in chaosd.kills()}

@@ -146,8 +146,7 @@ def test_a_reboot_happens_once_and_the_node_returns(
     cluster = chaosd.cluster
     victim = deploy(chaosd, guest)
     if pdb == "bypass":
-        # As for a pod that has run for a minute. A younger one can get stuck: see docs/nodes.md.
-        guest.run("sync")
+        cluster.wait_until_pods_are_old(guest.name)
     first_boot = guest.boot_id()
 
     intent = chaosd.ask("attempt", "reboot")["intent"]
@@ -174,7 +173,7 @@ def test_a_reboot_without_a_drain_gets_a_result(guest: Guest, chaosd: Release) -
     install(chaosd, guest, "reboot", pdb="bypass", shutdownProbe=True)
     web = replace(WEB, check_path="/")
     deploy(chaosd, guest, web)
-    guest.run("sync")
+    chaosd.cluster.wait_until_pods_are_old(guest.name)
 
     print(chaosd.run("attempt", "reboot", "--verdict", check=False).stdout)
 

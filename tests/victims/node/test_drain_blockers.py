@@ -6,6 +6,7 @@ from random import Random
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec import structs
 
 from chaosd.config.model import Action, NodeRules, OptIn
 from chaosd.k8s.meta import Owner, WorkloadKey
@@ -32,7 +33,10 @@ def judged(
     rules: NodeRules = USUAL,
     of: WorkloadKey | None = WEB,
 ) -> Reasons:
-    return pods_reasons([(pod, of) for pod in pods], said, action, rules)
+    owned = [(pod, of) for pod in pods]
+    with_files = (pod for pod, _ in owned if any(it.empty_dir == {} for it in pod.spec.volumes))
+    said = structs.replace(said, with_own_data=frozenset(pod.uid for pod in with_files))
+    return pods_reasons(owned, said, action, rules)
 
 
 @named_rows(
@@ -226,7 +230,7 @@ def test_local_storage(changes: dict[str, object], rules: NodeRules, expected: i
 def test_each_code_comes_once_with_some_of_its_pods() -> None:
     """What most pods have comes first, and long lists are cut."""
     pods = [pod(number, host_paths=("logs",)) for number in range(9, 0, -1)]
-    pods += [pod(7, empty_dirs=("tmp",)), pod(8, owner=None), pod(9, labels=VETO)]
+    pods += [pod(7, uid="other", empty_dirs=("tmp",)), pod(8, owner=None), pod(9, labels=VETO)]
     assert texts(judged(pods)) == [
         "vetoed: the pod says chaosd.io/enabled=False: shop/web-9",
         "noController: nothing would bring back: shop/web-8",

@@ -14,6 +14,7 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.victims.draw import rank
 from chaosd.victims.eligibility import CHAOSD_LABEL
 from tests.support import scenarios
+from tests.support.consent import consent
 from tests.support.scenes import troubles as on
 from tests.support.scenes.cluster_side import NAMESPACE
 from tests.support.scenes.process import Ended, Process
@@ -142,6 +143,7 @@ def test_respect_evicts() -> None:
 def test_the_grace_period_is_passed_on(pdb: BudgetMode, grace: int | None, expected: int) -> None:
     """The policy's, or else the pod's own."""
     scene = Scene(configured(policy(pdb=pdb, grace_period_seconds=grace)), on.shop)
+    consent(scene.cluster, "Deployment/web")
     _, ended = tried(scene)
     assert ended.intent
     pod = scene.cluster.get("pods", "shop", ended.intent.victim.name)

@@ -1,0 +1,72 @@
+"""What an action does to a pod. Harm is foreseen from that, and never from the action's name.
+
+So a drain's eviction and a policy's eviction get the same answer in :mod:`chaosd.victims.consent`.
+"""
+
+from collections.abc import Sequence
+from enum import Enum, auto
+
+from msgspec import Struct
+
+from chaosd.actions import ActionFacts
+from chaosd.config.model import Policy
+from chaosd.k8s.pods import Pod
+from chaosd.k8s.workloads import Workload
+
+
+class Effect(Enum):
+    """What happens to a pod's processes."""
+
+    STOPS_GRACEFULLY = auto()
+    STOPS_ABRUPTLY = auto()
+    """They get less time to shut down than the pod asks for, or none."""
+    HANGS = auto()
+    IS_CUT_OFF = auto()
+
+
+class Hit(Struct, frozen=True):
+    """What a step would do to some pods of one workload."""
+
+    workload: Workload
+    pods: Sequence[Pod]
+    """Those of its pods that were read."""
+    effect: Effect
+    is_replaced: bool
+    """Whether new pods may take their places, without what the old ones have on their nodes."""
+    dies_with_node: bool = False
+    is_evicted: bool = False
+    """Whether a drain moves those pods, so that none goes down with its machine."""
+    container: str | None = None
+    """The only container that is hit, if the others run on."""
+
+    @classmethod
+    def of(
+        cls, facts: ActionFacts, policy: Policy, workload: Workload, victims: Sequence[Pod]
+    ) -> Hit:
+        """Describe what a step with these ``facts`` does to its victims, under a policy."""
+        is_hurried = any(cuts_grace_period(policy, pod) for pod in victims)
+        if facts.hangs:
+            effect = Effect.HANGS
+        elif facts.isolates:
+            effect = Effect.IS_CUT_OFF
+        elif facts.is_graceful and not is_hurried:
+            effect = Effect.STOPS_GRACEFULLY
+        else:
+            effect = Effect.STOPS_ABRUPTLY
+        return cls(workload, victims, effect, not facts.keeps_pod, facts.stops_machine)
+
+    @property
+    def is_abrupt(self) -> bool:
+        """Whether the pods get no chance to save their data first."""
+        return self.effect is not Effect.STOPS_GRACEFULLY
+
+    @property
+    def is_hurried(self) -> bool:
+        """Whether only the policy's ``gracePeriodSeconds`` makes it abrupt."""
+        return self.is_abrupt and self.is_replaced and not self.dies_with_node
+
+
+def cuts_grace_period(policy: Policy, pod: Pod) -> bool:
+    """Whether a policy gives a pod less time to shut down than it asks for."""
+    grace = policy.grace_period_seconds
+    return grace is not None and grace < pod.grace_seconds
