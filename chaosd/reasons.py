@@ -794,8 +794,8 @@ class Code(OpenEnum):
         step="run `chaosd report` to see what to fix",
         meanings={
             Table.WORKLOAD: (
-                "The workload [failed this action before](report.md#skip-workloads-that-failed)."
-                " Fix it, or run `chaosd forgive`."
+                "The workload [failed before](report.md#skip-workloads-that-failed), in this action"
+                " or one that does the same to a pod. Fix it, or run `chaosd forgive`."
             ),
         },
     )

@@ -473,10 +473,10 @@ class Policy(Keys):
     """Limits for nodes."""
     cooldown: types.DurationOrZero = timedelta(hours=1)
     """How long a workload (or node, or etcd cluster) is left alone after it has recovered."""
-    spare_failed: types.Flag = False
-    """Spare a workload that [didn't survive](report.md#skip-workloads-that-failed) this action. The
-    default is `true` with `freeze`, `cut` or `take`, for pods with `member`, and for nodes, etcd
-    and the control plane."""
+    spare_failed: types.Flag | None = None
+    """Spare a workload from what it [didn't survive](report.md#skip-workloads-that-failed). By
+    default, chaosd repeats only the plain eviction of one pod, and only if the workload
+    recovered."""
     dry_run: types.Flag = False
     """Decide and report, but kill nothing. `false` can't override a global `true`."""
     windows: Annotated[Windows, WrittenAs(WindowKeys)] = ALWAYS

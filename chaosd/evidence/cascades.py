@@ -105,6 +105,7 @@ class BystanderEvidence(Struct, frozen=True, gc=False):
     series: Series
     kind: FailureKind
     bystanders: Bystanders
+    without_drain: bool = False
 
 
 def find_bystander_evidence(kill: Kill) -> BystanderEvidence | None:
@@ -130,7 +131,8 @@ def find_bystander_evidence(kill: Kill) -> BystanderEvidence | None:
         return None
     victim = None if kill.workload.startswith(f"{NODE}/") else kill.workload
     series = Series(nouns(kill.kind, without_drain=kill.shown.without_drain), victim)
-    return BystanderEvidence(series, kill.kind, bystanders if bystanders.hurt else _HARMLESS)
+    bystanders = bystanders if bystanders.hurt else _HARMLESS
+    return BystanderEvidence(series, kill.kind, bystanders, kill.shown.without_drain)
 
 
 class Cascades:

@@ -45,7 +45,7 @@ class PastFreeze(Struct, frozen=True, gc=False):
     seen: tuple[Caller, ...] = ()
     """The callers that are judged: other workloads whose calls share an HTTP or gRPC connection."""
     stuck: tuple[Caller, ...] = ()
-    """The callers that stayed, and have opted in to chaosd's tests."""
+    """The callers that stayed, whether or not they have opted in to chaosd's tests."""
     is_clear: bool = False
     """Whether it was a clean test, with a complete summary of the callers."""
     has_unnamed_caller: bool = False
@@ -91,9 +91,12 @@ def summarize_freeze(kill: Kill) -> PastFreeze | None:
     if assessed is None or not assessed.outcome.is_conclusive:
         return freeze
     seen = tuple(caller for caller in callers.seen if caller.is_judged)
-    # If the backend's test saw no harm, nobody is blamed: a witness can overrule the sockets.
+    # If the backend's test saw no harm, no redial is blamed: a witness can overrule the sockets.
     has_withstood = assessed.has_withstood
     suspects = () if has_withstood else seen
+    # Any witness lets a backend pass beside a caller that hasn't opted in. But that caller hung all
+    # the same. Only a database's witness speaks for its callers.
+    is_excused = has_withstood and assessed.keeps_data
     let_go = (caller for caller in suspects if caller.has_let_go)
     check = assessed.checks.main.result
     has_proxy = callers.is_judged is False and bool(check.in_mesh or check.proxied)
@@ -101,7 +104,7 @@ def summarize_freeze(kill: Kill) -> PastFreeze | None:
     return replace(
         freeze,
         seen=seen,
-        stuck=tuple(caller for caller in suspects if caller.is_stuck and caller.has_opted_in),
+        stuck=tuple(caller for caller in seen if caller.is_stuck and not is_excused),
         is_clear=assessed.recovered and not (callers.why or assessed.has_failed_probe),
         has_unnamed_caller=bool(callers.more) or any(caller.workload is None for caller in seen),
         were_freed=(callers.were_freed or has_proxy) and has_withstood,
@@ -268,8 +271,7 @@ class StuckCallers:
         # Without a witness, a fix may have been confirmed by luck, so a redial reopens the stay.
         for stay in self.at_backend(freeze.backend, StayState.FIXED):
             is_proven = stay.confirmed_by is not None and stay.confirmed_by.is_witnessed
-            seen = freeze.find(stay.caller)
-            may_blame = seen is not None and seen.has_opted_in and not freeze.has_service_failed
+            may_blame = not freeze.has_service_failed
             if may_blame and not is_proven and (redialing := stay.after_redial(freeze)):
                 self._put(replace(redialing, retested_at=None))
         for stay in new_stays.values():

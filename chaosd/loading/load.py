@@ -206,13 +206,14 @@ def _resolve_policy(policy: Policy, configuration: Configuration, written: Json)
 
 
 def _with_failure_defaults(policy: Policy, written: Json) -> Policy:
-    """Apply the defaults of a freeze, several pods, a role, nodes, etcd and the control plane."""
+    """Apply the defaults of ``spareFailed``, and of the ``hold`` of a freeze or a cut."""
     facts = facts_of(policy.action)
     is_for_pods = policy.target is TargetKind.POD
     hold = facts.hold if is_for_pods else None
-    hits_others = policy.target in (TargetKind.NODE, TargetKind.ETCD, TargetKind.CONTROL_PLANE)
-    spares = hold or policy.take or policy.has_role or hits_others
-    if spares and "spareFailed" not in written:
+    is_harsher = policy.take or policy.has_role or policy.grace_period_seconds is not None
+    # Only what each rollout does anyway keeps None, and so is repeated after a recovery.
+    is_like_rollout = is_for_pods and facts.removes_pod and not is_harsher
+    if policy.spare_failed is None and not is_like_rollout:
         policy = replace(policy, spare_failed=True)
     if hold and "hold" not in written:
         policy = replace(policy, hold=hold)

@@ -1,10 +1,12 @@
 """Spare a workload from a failure that it is known not to survive: repeating it teaches nothing.
 
 The track record knows what is open. This module compares that with the kill that a policy plans,
-and with the workload as it runs now. For example, web didn't survive a drain. A policy that reboots
-nodes drains them first, so it skips web's nodes with ``notSurvived``, until web has a new setup.
+and with the workload as it runs now. For example, web didn't survive an eviction. A policy that
+reboots nodes drains them first, so it skips web's nodes with ``notSurvived``, until web has a new
+setup.
 
-Every policy spares a victim with which another workload falls: that one has agreed to nothing.
+Every policy spares a victim with which another workload falls or hangs: that one has agreed to
+nothing.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -14,22 +16,22 @@ from msgspec.structs import replace
 
 from chaosd.actions import facts_of
 from chaosd.calls import CallFailed
-from chaosd.config.model import BudgetMode, Policy, TargetKind
+from chaosd.config.model import Policy, TargetKind
 from chaosd.evidence.selection.caller_retests import CallerRetest, CallerRetests
 from chaosd.evidence.selection.failure import Failure
 from chaosd.evidence.selection.falls import Fall, FallsByVictim
 from chaosd.evidence.selection.known_failures import Failures, KnownFailures
+from chaosd.evidence.selection.repeats import evicts, is_same_action, would_repeat
 from chaosd.evidence.weakness_table import FixPlace
 from chaosd.history.kinds import intended_kind
 from chaosd.history.revision import has_new_setup
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.kill.measurement_plan import read_named_workload
-from chaosd.ledger.failure_kind import Extent, FailureKind
+from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.target import Scope, Target
 
-_EXTENTS_OF_A_TAKE = (Extent.ONE, Extent.SEVERAL, Extent.ALL)
 _ROLLING_OUT = (Code.ROLLOUT, Code.STATUS_STALE)
 _CALLER_ADVICE = {
     CallerRetest.NEEDS_RELEASE: "Roll out a fix of the caller, or run",
@@ -52,16 +54,17 @@ class Sparing(Struct, frozen=True):
     @classmethod
     def of(cls, policy: Policy, known: KnownFailures) -> Sparing:
         """Choose those of the known failures that a policy goes by."""
-        failures = known.open if policy.spare_failed else {}
-        falls = known.falls
-        if policy.spare_failed and facts_of(policy.action).hangs:
-            return cls(failures, known.stuck_callers, falls=falls)
-        if not (policy.spare_failed or policy.draw == "evidence"):
-            return cls(falls=falls)
-        exits = known.unclean_exits
+        failures: Failures = {}
+        if policy.spare_failed:
+            failures = known.open
+        elif policy.spare_failed is None:  # an ordinary eviction, which each rollout repeats
+            failures = {key: each for key, each in known.open.items() if not each.has_recovered}
+        callers = known.stuck_callers if facts_of(policy.action).hangs else CallerRetests()
+        heeds_exits = evicts(policy) and (policy.spare_failed or policy.draw == "evidence")
+        exits = known.unclean_exits if heeds_exits else {}
         if policy.target is TargetKind.NODE:  # a drain reads no exit code, so it is no retest
             exits = {name: replace(each, fix_place=FixPlace.SETUP) for name, each in exits.items()}
-        return cls(failures, exits=exits, falls=falls)
+        return cls(failures, callers, exits, known.falls)
 
     @property
     def is_empty(self) -> bool:
@@ -77,7 +80,7 @@ class Sparing(Struct, frozen=True):
         """Return why these workloads are spared. See :func:`spare_reasons`. Raises CallFailed."""
         stays = [stay for name in dict.fromkeys(workloads) for stay in self.callers.sparing(name)]
         reasons = spare_reasons(self.failures, pod_target, scope, workloads, revision)
-        for name in dict.fromkeys(workloads) if _evicts_pods(scope.policy) else ():
+        for name in dict.fromkeys(workloads):
             if (failure := self.exits.get(name)) and not failure.may_be_fixed_in(
                 _read_revision(pod_target, scope, name, failure.revision, revision)
             ):
@@ -98,7 +101,7 @@ class Sparing(Struct, frozen=True):
     ) -> Iterator[Reason]:
         """Yield a reason for each workload that falls with the victim, unless either changed."""
         for fall in self.falls.get(victim, ()):
-            if not _would_repeat(scope.policy, fall.kind, fall.of_victim):
+            if not would_repeat(scope.policy, fall.kind, fall.of_victim):
                 continue
             now = _read_revision(pod_target, scope, victim, fall.of_victim.revision, revision)
             if fall.of_victim.may_be_fixed_in(now):
@@ -120,10 +123,6 @@ class Sparing(Struct, frozen=True):
             if self.callers.is_new_release(caller, self._releases[caller]):
                 return None
         return f"{_CALLER_ADVICE[retest]} chaosd forgive {caller}"
-
-
-def _evicts_pods(policy: Policy) -> bool:
-    return policy.target is TargetKind.POD and facts_of(policy.action).removes_pod
 
 
 def _read_release(pod_target: Target, scope: Scope, caller: str) -> str | None:
@@ -194,30 +193,14 @@ def _advise(workload: str, failure: Failure) -> str:
 
 def _repeated_by(policy: Policy, failures: Failures, workload: str) -> Iterator[Failure]:
     """Yield the failures of a workload that a policy would cause again."""
-    for kind in _list_kinds(policy):
-        if (failure := failures.get((workload, kind))) and _would_repeat(policy, kind, failure):
+    # A plug-in's kind of failure isn't among the declared ones.
+    for kind in dict.fromkeys((intended_kind(policy), *FailureKind)):
+        if (failure := failures.get((workload, kind))) is None:
+            continue
+        # A node's own failure, such as a boot that never ends, is not about how pods stopped.
+        is_node = WorkloadKey.parse(workload).kind == NODE
+        if is_same_action(policy, kind) if is_node else would_repeat(policy, kind, failure):
             yield failure
-
-
-def _would_repeat(policy: Policy, kind: FailureKind, failure: Failure) -> bool:
-    """What a take came to depends on the workload, so the policy's own earlier kills tell."""
-    is_likely = kind is intended_kind(policy) or not policy.take or failure.policy == policy.name
-    return is_likely and kind in _list_kinds(policy)
-
-
-def _list_kinds(policy: Policy) -> list[FailureKind]:
-    """List the kinds of failure that a policy may cause."""
-    intended = intended_kind(policy)
-    kinds = [intended]
-    drains_first = policy.target is TargetKind.NODE and policy.pdb is not BudgetMode.BYPASS
-    if drains_first and intended is not FailureKind.DRAIN:
-        kinds.append(FailureKind.DRAIN)
-    elif policy.target is TargetKind.CONTROL_PLANE:
-        kinds.append(FailureKind.of(policy.action, Extent.LEADER))
-    elif policy.take:
-        extents = (extent for extent in _EXTENTS_OF_A_TAKE if extent is not intended.extent)
-        kinds += [FailureKind.of(policy.action, extent) for extent in extents]
-    return kinds
 
 
 def _read_revision(

@@ -36,7 +36,8 @@ class Release:
         """A policy, named after its action, that can't touch the victims of other tests.
 
         One for nodes allows outages: many tests measure one, and a cluster has its own single pods.
-        It also repeats a kill that failed, as a test does after a disturbance.
+        It also repeats a kill that failed, as a test does after a disturbance. So does one that
+        evicts or crashes any one pod.
         """
         if action in ("drain", "reboot", "terminate"):
             keys["node"] = {"allowOutage": True, **keys.get("node", {})}
@@ -46,6 +47,8 @@ class Release:
         else:
             target = "pod"
             select = {"namespaces": [self.shop], "minAge": "0s", "minReplicas": 1}
+            if action in ("evict", "crash") and not keys.keys() & {"take", "member"}:
+                keys.setdefault("spareFailed", False)
         policy = {"name": action, "target": target, "action": action, "select": select}
         return {**policy, "schedule": NEVER, "cooldown": "0s", "deadline": "3m", **keys}
 

@@ -130,6 +130,7 @@ def test_a_policy_is_mapped_with_the_windows_that_bind_it() -> None:
         grace_period_seconds=5,
         deadline=timedelta(minutes=15),
         cooldown=timedelta(0),
+        spare_failed=True,
         dry_run=True,
         hold=timedelta(0),
     )

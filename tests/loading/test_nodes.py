@@ -70,10 +70,13 @@ def test_deadline_and_hold_have_defaults(text: str, deadline: int, hold: int) ->
         ("target: node, action: drain", True),
         ("target: node, action: terminate, pdb: bypass", True),
         ("target: node, action: drain, spareFailed: false", False),
-        ("target: pod, action: evict", False),
+        ("target: pod, action: evict", None),
+        ("target: pod, action: evict, gracePeriodSeconds: 5", True),
     ],
 )
-def test_a_workload_that_failed_on_a_node_is_spared_by_default(text: str, spares: bool) -> None:
+def test_a_workload_that_failed_on_a_node_is_spared_by_default(
+    text: str, spares: bool | None
+) -> None:
     assert only_policy(text).spare_failed is spares
 
 

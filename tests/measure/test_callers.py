@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess, assess_workloads
+from chaosd.evidence.stuck_callers import summarize_freeze
 from chaosd.evidence.wording.account import details_of, tell
 from chaosd.evidence.wording.long_form import describe_failure, describe_measurement
 from chaosd.history.records import Kill
@@ -153,6 +154,11 @@ TABLE = {
     "only a witness": (freeze(witness=WITNESS), "survived"),
     "a witness on another pod": (freeze(SENDS, witness=WITNESS), "not survived"),
 }
+
+
+def test_a_witness_passes_a_backend_but_excuses_no_hung_stranger():
+    kill, _ = TABLE["a witness and a stranger"]
+    assert summarize_freeze(kill).stuck
 
 
 @named_rows(("kill", "word"), TABLE)

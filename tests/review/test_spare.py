@@ -48,7 +48,7 @@ def test_a_failed_workload_is_not_killed_again_and_explain_says_why() -> None:
 
 @pytest.mark.parametrize(
     ("check", "keys"),
-    [(FAILED, {"spare_failed": False}), (ServiceCheck(), {}), (ServiceCheck(Served.YES), {})],
+    [(FAILED, {"spare_failed": None}), (ServiceCheck(), {}), (ServiceCheck(Served.YES), {})],
     ids=["by default", "not measured", "survived"],
 )
 def test_others_are_killed_again(check: ServiceCheck, keys: dict[str, Any]) -> None:

@@ -156,6 +156,28 @@ def test_the_history_remembers_the_falls_for_90_days(days: int, is_spared: bool)
     assert shop.is_spared() is is_spared
 
 
+def test_a_drain_does_not_evict_what_a_policy_for_pods_may_not() -> None:
+    shop = Shop(FELL, FELL)
+    scene = shop.scene
+    for name in ("n1", "n2", "n3"):
+        scenarios.node(scene.cluster, name, zone="a")
+    (pod, *_) = (pod for pod in scene.cluster.all("pods") if "web" in pod["metadata"]["name"])
+    node = pod["spec"]["nodeName"]
+    with scene.cluster.edit("nodes", "", node) as edited:
+        labels = {"topology.kubernetes.io/zone": "a", "chaosd.io/enabled": "true"}
+        edited["metadata"]["labels"].update(labels)
+    configuration = configured(drains.drains(schedule=SELDOM))
+    scene.file.write(configuration, "second")
+    shop.process.step("reload")
+    assert Code.HURTS_OTHERS in codes(shop.process.attempt(policy="nodes"))
+    explained = explain(
+        f"Node/{node}", shop.connection, configuration, scene.ledger(), {"nodes": ()}, {}
+    )
+    assert explained.policies[0].counts == {"hurtsOthers": 1}
+    scene.store().change(lambda ledger: note_forgiven(ledger, TILL, scene.now()))
+    assert shop.process.attempt(policy="nodes").intent
+
+
 def test_of_nodes_only_those_that_it_fell_with_are_spared() -> None:
     shop = Shop(kills=drains.drains(schedule=SELDOM))
     for name in ("n1", "n2", "n3"):

@@ -242,6 +242,13 @@ def test_what_ends_the_sparing(change, is_spared):
     assert shop.freeze(workload=ADS) is None
 
 
-def test_without_spare_failed_nothing_is_spared():
+@pytest.mark.parametrize("has_opted_in", [True, False])
+def test_no_policy_consents_for_a_caller(has_opted_in):
     shop = Shop(spare_failed=False)
+    with shop.scene.cluster.edit("deployments.apps", "front", "frontend") as item:
+        if not has_opted_in:
+            del item["metadata"]["labels"]["chaosd.io/enabled"]
+    assert [shop.freeze(workload=ADS) for _ in range(2)] == [ADS, None]
+    assert f"{FRONTEND} kept sending" in shop.why_not(ADS)
+    shop.release(is_fixed=True)
     assert [shop.freeze(workload=ADS) for _ in range(2)] == [ADS, ADS]

@@ -12,7 +12,7 @@ from chaosd.history.records import Piece
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Ledger, workload_hash
-from chaosd.ledger.shown import Shown
+from chaosd.ledger.shown import Bystanders, Hurt, Shown
 from chaosd.ledger.worker import Worker
 from chaosd.review.track_record import QuestionRecords, TrackRecords
 from chaosd.schedule.windows import Windows
@@ -109,6 +109,17 @@ def test_harm_earns_its_retest_before_the_history_has_it():
     others = [f"{WEB}-{n}" for n in range(30)]
     candidates = [Candidate(name, WorkloadKey.parse(name)) for name in (*others, WEB)]
     record = records.of(policy(), Ledger(outcomes={harmed.id: harmed}), configured(policy()))
+    assert {record.draw(candidates, "seed", each, 10)[0].key for each in "abcde"} == {WEB}
+
+
+def test_one_fall_of_another_workload_earns_a_retest_and_spares_nobody():
+    _, records = after_evictions()
+    fell = Bystanders(1, (Hurt("shop/Deployment/till", restarts=1, calm=86_400),), seconds=60)
+    intent = killed(7, shown=Shown(checks={WEB: KEPT}, bystanders=fell))
+    others = [f"{WEB}-{n}" for n in range(30)]
+    candidates = [Candidate(name, WorkloadKey.parse(name)) for name in (*others, WEB)]
+    record = records.of(policy(), Ledger(outcomes={intent.id: intent}), configured(policy()))
+    assert record.sparing.is_empty
     assert {record.draw(candidates, "seed", each, 10)[0].key for each in "abcde"} == {WEB}
 
 

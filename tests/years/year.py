@@ -50,9 +50,9 @@ helper: {{namespace: chaosd-helper, image: "chaosd@sha256:{digest}"}}
 etcd: [{{name: main, pods: {{namespace: db, labels: app=etcd, scheme: http}}}}]
 policies:
   - {{name: shop, target: pod, action: evict, pdb: exercise, schedule: {{{shop}}},
-     deadline: 2m, cooldown: 0s, select: {{namespaces: [shop], minAge: 0s}}}}
+     deadline: 2m, cooldown: 0s, spareFailed: false, select: {{namespaces: [shop], minAge: 0s}}}}
   - {{name: bank, target: pod, action: evict, pdb: bypass, schedule: {{{bank}}},
-     deadline: 2m, cooldown: 0s, select: {{namespaces: [bank], minAge: 0s}}}}
+     deadline: 2m, cooldown: 0s, spareFailed: false, select: {{namespaces: [bank], minAge: 0s}}}}
   - {{name: nodes, target: node, {node_action}, schedule: {{{nodes}}},
      deadline: 5m, cooldown: 0s, spareFailed: false, select: {{minAge: 0s}}}}
   - {{name: db, target: etcd, action: {db_action}, schedule: {{{db}}},

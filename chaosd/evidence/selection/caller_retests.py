@@ -9,9 +9,9 @@ For example, frontend stayed on frozen pods of pay and of cart, so both are spar
 frontend gets one retest, on one of them. If it disconnects in time, both may be frozen again. If
 not, somebody has to run ``chaosd forgive``. docs/report.md has the rules for users.
 
-Only a caller that has opted in spares a backend: by sending to a frozen HTTP or gRPC port, or by
-waiting at a gRPC port. An inconclusive freeze spares nothing. Backends that were never frozen
-aren't spared, because their callers are unknown.
+A caller spares a backend by sending to a frozen HTTP or gRPC port, or by waiting at a gRPC port,
+whether or not it has opted in. An inconclusive freeze spares nothing. Backends that were never
+frozen aren't spared, because their callers are unknown.
 """
 
 from collections.abc import Mapping, Sequence

@@ -39,6 +39,12 @@ class Failure(Struct, frozen=True):
     """Where the fix lies, and so what has to change before a retest."""
     is_retested: bool = False
     """Whether another release of that setup has had the one retest."""
+    has_recovered: bool = True
+    """Whether its pods were Ready again by the deadline."""
+    took_several: bool = False
+    """Whether it lost more than one pod with a node."""
+    without_drain: bool = False
+    """Whether its pods went down with their machine."""
 
     @property
     def awaits_release(self) -> bool:
@@ -74,10 +80,30 @@ def failure_of(kill: Kill, assessment: WorkloadAssessment, zone: str) -> Failure
     elif kill.ended_by_probe and assessment.recovered and _has_hurt_callers(assessment):
         fault = f"the {nouns(assessment.kind)[0]} on {day.day} {day:%B}"
         summary = f'failed its callers in {fault}, which the probe "{kill.ended_by_probe}" ended'
+    # A stuck caller without a name has no release to wait for, so the backend has to change.
+    elif _has_hung_unknown_caller(assessment):
+        summary = f"had an unknown caller stay on its frozen pod on {day.day} {day:%B}"
     else:
         return None
     place = assessment.fix_place if assessment.has_own_failure else FixPlace.SETUP
-    return Failure(assessment.at, assessment.revision, summary, assessment.policy, place)
+    return Failure(
+        assessment.at,
+        assessment.revision,
+        summary,
+        assessment.policy,
+        place,
+        has_recovered=assessment.recovered,
+        took_several=bool(kill.planned) and len(kill.others.get(assessment.workload, ())) > 1,
+        without_drain=kill.shown.without_drain,
+    )
+
+
+def _has_hung_unknown_caller(assessment: WorkloadAssessment) -> bool:
+    """Whether a caller that chaosd can't name stayed on a frozen pod, and no witness excuses it."""
+    callers = assessment.shown.callers
+    if callers is None or assessment.has_withstood:
+        return False
+    return any(caller.is_stuck and caller.workload is None for caller in callers.seen)
 
 
 def _has_hurt_callers(assessment: WorkloadAssessment) -> bool:

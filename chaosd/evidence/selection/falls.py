@@ -3,7 +3,7 @@
 A *bystander* is a workload that chaosd didn't hit. It *falls* if it restarts, loses readiness or
 fails requests during a kill. For example, till restarted in both evictions of stock. The report
 gives till the weakness ``fallsWithOthers``, and stock isn't evicted again until one of the two
-changes, or somebody runs ``chaosd forgive`` for it.
+changes, or somebody runs ``chaosd forgive`` for it. Nor are its nodes drained.
 
 Kills are compared within a *series*: those of one kind and one victim. All nodes count as one
 victim, but only a node that the bystander fell with is spared. :mod:`chaosd.evidence.cascades`
@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd.evidence.cascades import MAX_KILLS, BystanderEvidence, Falls, Series, find_falls
 from chaosd.evidence.selection.failure import Failure
@@ -121,7 +122,8 @@ def _build_fall(
         known = [revision for revision in revisions if revision.setup] or [UNKNOWN]
         # A new release gets one retest. That is used up if the release has changed since then.
         is_retested = any(has_new_release(known[-1], revision) for revision in known)
-        return Failure(last.at, known[0], summary, last.policy, FixPlace.RELEASE, is_retested)
+        failure = Failure(last.at, known[0], summary, last.policy, FixPlace.RELEASE, is_retested)
+        return replace(failure, without_drain=beside.without_drain)
 
     of_victim = build_failure([kill.revision for kill in sparing])
     of_bystander = build_failure([_revision_in(kill, bystander) for kill in sparing])

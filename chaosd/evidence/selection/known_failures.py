@@ -1,8 +1,8 @@
 """Find what each workload is known not to survive, so that chaosd doesn't repeat that kill.
 
 Repeating a failed test hurts users, and shows nothing new. For example, web didn't recover from a
-crash on Monday. On Tuesday, that failure is still *open*, so a crash policy with ``spareFailed``
-skips web. Evictions go on, because each kind of failure counts separately.
+crash on Monday. On Tuesday, that failure is still *open*, so a crash policy skips web.
+Evictions go on, because they stop a pod in another way.
 
 Before it draws a victim, the daemon builds :class:`KnownFailures` from the summaries of past kills.
 Four things can be open: a failure, a queue worker's unclean exit, a client that stayed on a frozen

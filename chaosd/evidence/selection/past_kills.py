@@ -103,7 +103,7 @@ class PastKill(Struct, frozen=True, gc=False):
     has_finding: bool = False
     """Whether it showed a failure or a weakness, other than a caller's."""
     awaits_repeat: bool = False
-    """Whether real traffic showed harm, which only a second such kill can confirm."""
+    """Whether real traffic showed harm or another workload fell, which only a repeat confirms."""
     dead_end: DeadEnd = DeadEnd.NO
     """Whether it would have no verdict again, with the same setup and ``check_settings``."""
     check_settings: str | None = None
@@ -203,9 +203,11 @@ def summarize_kill(kill: Kill, zone: str = "UTC", dictionary: bytes = b"") -> It
     assessment = assess(kill)
     intended = FailureKind(kill.planned or kill.action)
     freeze, beside = summarize_freeze(kill), find_bystander_evidence(kill)
+    has_fall = beside is not None and bool(beside.bystanders.hurt)
     # The workload that a kill was aimed at has had its turn in the queue, even without a result.
     if target not in assessment.workloads:
         turn = PastKill(kill.id, target, intended, kill.at, policy, revision)
+        turn = replace(turn, awaits_repeat=has_fall)
         yield replace(
             turn, freeze=freeze, bystander_evidence=beside, record=record, dictionary=dictionary
         )
@@ -215,7 +217,12 @@ def summarize_kill(kill: Kill, zone: str = "UTC", dictionary: bytes = b"") -> It
         if workload == target:
             worker = assessed.worker if follows_pod(kill.kind) else None
             summary = replace(
-                summary, kind=intended, freeze=freeze, worker=worker, bystander_evidence=beside
+                summary,
+                kind=intended,
+                freeze=freeze,
+                worker=worker,
+                bystander_evidence=beside,
+                awaits_repeat=summary.awaits_repeat or has_fall,
             )
         yield replace(summary, record=record, dictionary=dictionary)
 

@@ -49,7 +49,7 @@ class RetestReason(IntEnum):
     """Somebody has withdrawn the failure with ``chaosd forgive``."""
     RELEASE = 2
     NONE = 3
-    """Nothing has changed, but harm in real traffic may have been chance."""
+    """Nothing has changed, but harm in real traffic or another workload's fall may be chance."""
 
 
 _RETEST_GAPS = {

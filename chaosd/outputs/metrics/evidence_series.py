@@ -144,8 +144,8 @@ def list_evidence(
     series = Series()
     series.set(_READ_AT, evidence.now.timestamp(), {})
     series.set(_GAPS, len(evidence.unread) + (not evidence.owners_complete), {})
-    overview_series.add_overview(series, evidence)
     named = [judged for judged in evidence.workloads if _may_name(judged, has_opted_in)]
+    overview_series.add_overview(series, evidence, {judged.workload for judged in named})
     series.set(_UNNAMED, len(evidence.workloads) - len(named), {})
     service_series.add_services(series, named)
     _add_totals(series, evidence)

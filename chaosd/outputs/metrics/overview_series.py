@@ -1,6 +1,6 @@
 """The gauges of the report by cause. Their counts include every service, whatever the caps."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from datetime import timedelta
 
 from chaosd.evidence.fixes.patches import join_settings
@@ -56,11 +56,13 @@ DECLARED = (
 )
 
 
-def add_overview(series: Series, evidence: Evidence) -> None:
-    """Add what ``chaosd report`` says about the whole cluster."""
+def add_overview(series: Series, evidence: Evidence, named: Container[str]) -> None:
+    """Add what ``chaosd report`` says about the cluster. Only ``named`` workloads may be named."""
     overview = evidence.overview
     _add_statuses(series, overview)
-    _add_causes(series, overview.causes)
+    # The title of a stuck caller's cause has the caller's name.
+    causes = [each for each in overview.causes if not each.backends or each.workloads[0] in named]
+    _add_causes(series, causes)
     for heading, groups in overview.obstacles:
         for group in groups:
             labels = {"obstacle": group.code, "heading": heading, "title": group.title}

@@ -73,13 +73,12 @@ def test_each_caller_is_a_cause_and_waiting_is_not_called_a_failure():
 @named_rows(
     "kill",
     {
-        "not opted in": froze(1, replace(SENDS, has_opted_in=False)),
         "unknown": froze(1, replace(SENDS, workload=None, has_opted_in=False)),
         "another port": froze(1, replace(SENDS, is_judged=False)),
         "inconclusive": froze(1, SENDS, verdict="inconclusive"),
     },
 )
-def test_others_are_not_blamed_and_spare_nothing(kill):
+def test_others_are_not_blamed(kill):
     assert not fleet(kill).overview.causes
     assert not retests(kill).sparing(WEB)
 
@@ -143,15 +142,11 @@ def test_a_release_that_has_redialed_is_not_fixed_by_luck():
     assert fleet(*kills, replace(lucky, shown=left_first)).overview.fixed
 
 
-@named_rows(
-    "later",
-    {
-        "it opted out": froze(1, replace(REDIALS, has_opted_in=False)),
-        "the Service failed too": froze(1, REDIALS, check=replace(GRPC, served=Served.NO)),
-    },
-)
-def test_which_redials_reopen_no_fix(later):
-    assert not retests(STUCK[0], froze(2, LETS_GO), later).sparing(WEB)
+def test_a_redial_reopens_a_fix_unless_the_service_failed_too():
+    fixed = STUCK[0], froze(2, LETS_GO)
+    assert retests(*fixed, froze(1, replace(REDIALS, has_opted_in=False))).sparing(WEB)
+    failed = froze(1, REDIALS, check=replace(GRPC, served=Served.NO))
+    assert not retests(*fixed, failed).sparing(WEB)
 
 
 def test_letting_go_of_a_pod_that_is_still_listed_may_be_luck():

@@ -11,6 +11,7 @@ from chaosd.ledger.ledger import UNKNOWN
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.metrics.rows import MAX_ROWS, Table
+from tests.evidence.stuck import SENDS, froze
 from tests.history.kills import over
 from tests.ledger.ledgers import NOW, WEB
 
@@ -75,6 +76,15 @@ def test_a_workload_that_neither_opted_in_nor_was_hit_is_only_counted() -> None:
     assert "salaries" not in str(series)
     assert {labels[2] for labels in series["service_rank"]} == {"web", "zz"}
     assert (series["workloads_unnamed"][()], series["workloads"]["untested",]) == (1, 2)
+
+
+def test_a_stuck_caller_is_named_only_if_it_has_opted_in() -> None:
+    for name, is_named in (("zz-till", True), ("salaries", False)):
+        caller = f"payroll/Deployment/{name}"
+        stayed = replace(SENDS, workload=caller, has_opted_in=is_named)
+        series = gauges([WEB, caller], [replace(froze(1, stayed, workload=WEB), at=NOW)])
+        assert (name in str(series)) is is_named
+        assert series["services"]["needsFix",] == 1
 
 
 def test_weaknesses_are_capped_but_all_count_for_their_owner() -> None:

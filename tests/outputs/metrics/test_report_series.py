@@ -35,7 +35,7 @@ def evidence_of(services: Sequence[Judgement]) -> Evidence:
 
 def scrape(evidence: Evidence) -> dict[str, list[Sample]]:
     series = Series()
-    add_overview(series, evidence)
+    add_overview(series, evidence, {judged.workload for judged in evidence.workloads})
     add_services(series, evidence.workloads)
     families = parse(encode(series.families(), "")[0].decode())
     return {family.name.removeprefix("chaosd_"): family.samples for family in families}

@@ -62,6 +62,7 @@ def policy(name: str = "web", **fields: Any) -> Policy:
         "limits": Limits(),
         "deadline": timedelta(minutes=1),
         "cooldown": timedelta(0),
+        "spare_failed": False,
         "dry_run": False,
     }
     return Policy(name=name, **{**usual, **fields})
