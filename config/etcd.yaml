@@ -19,7 +19,7 @@ windows:
 
 limits: {perHour: 1, perDay: 2, concurrent: 1}
 
-prometheus:                 # nothing is killed while a critical alert is firing there
+prometheus:                 # nothing is killed while a serious alert is firing there
   url: http://prometheus.monitoring:9090
   # tls: {ca: /etc/chaosd/etcd/prometheus/ca.crt}         # for https
   # bearerTokenFile: /etc/chaosd/etcd/prometheus/token    # if it requires a token

@@ -18,7 +18,7 @@ limits:                     # what the schedules below need, and room for `chaos
   perDay: 36                # within any 24 hours
   concurrent: 2             # so that one slow recovery doesn't cost the next kill
 
-# prometheus:               # nothing is killed while a critical alert is firing there
+# prometheus:               # nothing is killed while a serious alert is firing there
 #   url: http://prometheus.monitoring:9090
 
 # Crashes and freezes need the helper pod, which runs as root on the node (docs/security.md#the-helper-pod).

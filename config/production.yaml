@@ -26,7 +26,7 @@ limits:                     # across all policies; the counts survive restarts
   perDay: 10                # within any 24 hours
   concurrent: 1             # one workload must have recovered before the next kill
 
-# prometheus:               # nothing is killed while a critical alert is firing there
+# prometheus:               # nothing is killed while a serious alert is firing there
 #   url: http://prometheus.monitoring:9090
 
 policies:

@@ -635,15 +635,24 @@ class EtcdCluster(Keys):
         return f"{ETCD}/{self.name}"
 
 
+DEFAULT_ALERTS = (
+    'severity!~"(?i)none|info|warning|ticket|low|minor|p[3-5]",'
+    ' alertname!~"(?i)watchdog|heartbeat|.*deadmans?(switch|snitch)"'
+)
+"""Every alert that isn't known to be mild, or to fire always. Teams name their severities freely,
+so a list of the serious ones would let kills through during somebody's incident."""
+
+
 @dataclass(frozen=True, slots=True)
 class Prometheus(Keys):
-    """Your Prometheus. [Nothing is killed](probes.md) while a critical alert is firing there, or
+    """Your Prometheus. [Nothing is killed](probes.md) while a serious alert is firing there, or
     while it doesn't answer."""
 
     url: types.Url
     """Its address, such as `http://prometheus.monitoring:9090`."""
-    alerts: types.AlertMatchers = 'severity="critical"'
-    """Which firing alerts stop all kills, by their labels. `none`: no alert does."""
+    alerts: types.AlertMatchers = DEFAULT_ALERTS
+    """Which firing alerts stop all kills, by their labels. By default, all but mild ones and
+    heartbeats. `none`: no alert does."""
     tls: TlsFiles | None = None
     """TLS settings for `https`. By default the system's CAs and no client certificate."""
     bearer_token_file: types.FilePath = ""
@@ -663,13 +672,14 @@ class Prometheus(Keys):
 @dataclass(frozen=True, slots=True)
 class Alertmanager(Keys):
     """Your [Alertmanager](probes.md#alerts-from-alertmanager-or-grafana), for alerts that
-    Prometheus doesn't know. Nothing is killed while a critical alert is firing there, while it
+    Prometheus doesn't know. Nothing is killed while a serious alert is firing there, while it
     doesn't answer, or while it has no alerts at all."""
 
     url: types.Url
     """Its address, such as `http://alertmanager.monitoring:9093`."""
-    alerts: types.AlertMatchers = 'severity="critical"'
-    """Which firing alerts stop all kills, by their labels. `none`: no alert does."""
+    alerts: types.AlertMatchers = DEFAULT_ALERTS
+    """Which firing alerts stop all kills, by their labels. By default, all but mild ones and
+    heartbeats. `none`: no alert does."""
     tls: TlsFiles | None = None
     """TLS settings for `https`. By default the system's CAs and no client certificate."""
     bearer_token_file: types.FilePath = ""
@@ -815,7 +825,7 @@ class Configuration(Keys):
     """Report the result of the [restore drill](etcd-backups.md#restore-drill), and optionally wait
     for it. The chart sets this with `restoreDrill.enabled`. By default no result is read."""
     prometheus: Prometheus | None = None
-    """Your Prometheus. Critical alerts that are firing there stop all kills."""
+    """Your Prometheus. Serious alerts that are firing there stop all kills."""
     alertmanager: Alertmanager | None = None
     """Your Alertmanager, for alerts that Prometheus doesn't know. They stop all kills, too."""
     probes: tuple[Probe, ...] = ()

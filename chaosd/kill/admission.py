@@ -11,7 +11,7 @@ from chaosd.config.model import BudgetMode, Configuration, Helper, Policy
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.limits import limit_reasons, rolling_limits
 from chaosd.ledger.ledger import AHEAD, Intent, Ledger
-from chaosd.probes.judge import Answer, against_kill, failures
+from chaosd.probes.judge import Answer, State, against_kill, failures
 from chaosd.reasons import HALTED_BY_FILE, Code, Reason, Reasons
 from chaosd.schedule.times import intent_id
 from chaosd.schedule.windows import opening
@@ -135,7 +135,9 @@ def call_off_reason(
     reasons += _halt_reasons(conditions, configuration, intent.policy)
     reasons += _configuration_reasons(configuration, intent, conditions.now)
     answers = conditions.probes or {}
-    for probe, message in failures(configuration, intent.policy, answers, conditions.now):
+    states = (State.FAILS, State.UNRATED)  # ending an action early blames nobody
+    now = conditions.now
+    for probe, message in failures(configuration, intent.policy, answers, now, states=states):
         reasons.append(Reason(Code.PROBE_FAILING, f"{probe.name}: {message}"))
     return reasons[0].text if reasons else None
 

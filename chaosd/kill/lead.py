@@ -324,6 +324,8 @@ def _format_micro_time(at: datetime) -> str:
 
 _MAX_POLICIES_IN_LEASE = 20
 _MAX_POLICY_NAMES = 100
+_MAX_ANSWER_LENGTH = 1000
+"""Of a probe's detail. Enough for the whole matcher that leaves out a standing alert."""
 _MAX_REASONS_IN_LEASE = 2
 
 
@@ -360,7 +362,9 @@ class Activity(Struct, frozen=True, rename="camel"):
         soonest = nsmallest(
             _MAX_POLICIES_IN_LEASE, self.next_slots.items(), key=lambda item: item[1]
         )
-        probes = self.probes and {name: _truncate(answer) for name, answer in self.probes.items()}
+        probes = self.probes and {
+            name: _truncate(answer, _MAX_ANSWER_LENGTH) for name, answer in self.probes.items()
+        }
         shortened = replace(self, attempts=attempts, next_slots=dict(soonest), probes=probes)
         if len(self.policies or ()) > _MAX_POLICY_NAMES:
             shortened = replace(shortened, policies=None)
@@ -375,8 +379,8 @@ class Activity(Struct, frozen=True, rename="camel"):
             return cls()
 
 
-def _truncate[WithDetail: (Reason, Answer)](value: WithDetail) -> WithDetail:
-    return replace(value, detail=value.detail[:200])
+def _truncate[WithDetail: (Reason, Answer)](value: WithDetail, length: int = 200) -> WithDetail:
+    return replace(value, detail=value.detail[:length])
 
 
 # Created on import: msgspec may crash if two threads decode a type for the first time at once.

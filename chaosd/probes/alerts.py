@@ -1,5 +1,6 @@
 """Ask for firing alerts, and tell "none is firing" from "none can be seen"."""
 
+from collections.abc import Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import Annotated
@@ -9,9 +10,9 @@ import msgspec
 from msgspec import Meta, Struct
 
 from chaosd.calls import Answered, AnswerTooLarge, CallFailed, Forbidden, Unanswered
-from chaosd.config.model import Alertmanager, Prometheus
-from chaosd.http import UNREADABLE, Client, Deadline, printable_line, url_origin
-from chaosd.probes.judge import NOT_OF_A_TENANT, Series, State, evaluate_alerts
+from chaosd.config.model import DEFAULT_ALERTS, Alertmanager, Prometheus
+from chaosd.http import MAX_BODY_BYTES, UNREADABLE, Client, Deadline, printable_line, url_origin
+from chaosd.probes.judge import NOT_OF_A_TENANT, AlertQuestion, Series, State, evaluate_alerts
 from chaosd.probes.matchers import (
     Labels,
     describe_labels,
@@ -25,12 +26,19 @@ from chaosd.text import local
 _REFILL = timedelta(minutes=5)
 """How long a restarted Alertmanager may lack alerts. It stores none, and Prometheus repeats each at
 the first evaluation after ``--rules.alert.resend-delay``: within two minutes by default."""
+_LIST_RULES_EVERY = timedelta(minutes=3)
+_RULES_TIMEOUT = 15.0  # seconds; the answer about alerts must still be fresh afterwards
+_MAX_RULES_BYTES = 32 << 20  # about 25,000 rules
 _NO_RULES = (
-    "chaosd can't see alerts: Prometheus has no ALERTS series and {why}. Set alertmanager.url,"
-    " or write prometheus.alerts: none and use a probe (docs/probes.md)"
+    "chaosd can't see alerts: Prometheus has no ALERTS series and lists no alerting rules. Set"
+    " alertmanager.url, or write prometheus.alerts: none and use a probe (docs/probes.md)"
+)
+_RULES_UNREAD = (
+    "chaosd can't see alerts until it has read the rules of Prometheus ({error}). Let it read"
+    " /api/v1/rules, or set alertmanager.url"
 )
 _ONLY_OWN_RULES = (
-    "chaosd can't see your alerts: Prometheus has no working alerting rules but chaosd's own. Set"
+    "chaosd can't see alerts: Prometheus has no working alerting rules but chaosd's own. Set"
     " alertmanager.url, or write prometheus.alerts: none and use a probe (docs/probes.md)"
 )
 _NO_RULE_FITS = (
@@ -79,43 +87,73 @@ class _Status(Struct):
     uptime: Annotated[datetime, Meta(tz=True)] | None = None
 
 
-def why_no_rule_fits(
-    client: Client, server: Prometheus, deadline: Deadline, *, has_alerts: bool
-) -> str | None:
-    """Why no alert that counts could fire in a Prometheus; None if one can.
+class _Listed(Struct, frozen=True):
+    """What the rules of ``server`` showed, and when it was last asked for them."""
 
-    If it ``has_alerts`` of any kind but doesn't list its rules, they are evaluated elsewhere, and
-    the matchers can't be tested.
-    """
-    rules = _list_rules(client, server, deadline)
-    if isinstance(rules, str):
-        return None if has_alerts else _NO_RULES.format(why=rules)
-    matchers = parse_matchers(server.alerts)
-    rules = rules_that_count(matchers, rules)
+    server: Prometheus
+    problem: str | None
+    asked_at: datetime
+
+
+class RuleCheck:
+    """Finds out whether the rules of a Prometheus can fire an alert that counts. Thread-safe."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._last: _Listed | None = None
+
+    def find_problem(self, server: Prometheus, now: datetime, *, has_alerts: bool) -> str | None:
+        """Say why no such alert could fire; None if one can. It asks every few minutes.
+
+        If the server ``has_alerts`` of any kind but no list of rules, they are evaluated elsewhere,
+        and the matchers can't be tested.
+        """
+        last = self._last
+        if last and last.server != server:
+            last = None
+        if last is None or abs(now - last.asked_at) >= _LIST_RULES_EVERY:
+            try:
+                problem = _judge_rules(server.alerts, _list_rules(self._client, server))
+            except CallFailed as error:
+                if last is None:
+                    return _RULES_UNREAD.format(error=printable_line(str(error)))
+                problem = last.problem  # an error says nothing about the rules
+            self._last = last = _Listed(server, problem, now)
+        return None if has_alerts and last.problem is _NO_RULES else last.problem
+
+
+def _judge_rules(alerts: str, rules: Sequence[_Rule]) -> str | None:
+    """Say why none of these rules can fire an alert that fits ``alerts``; None if one can."""
     if not rules:
+        return _NO_RULES
+    matchers = parse_matchers(alerts)
+    working: list[Labels] = [
+        {**(rule.labels or {}), "alertname": rule.name} for rule in rules if rule.health != "err"
+    ]
+    working = rules_that_count(matchers, working)
+    if not working:
         return _ONLY_OWN_RULES
-    if may_fit_a_rule(matchers, rules):
+    # The default can't be misspelled: if it fits no rule, all of them are known to be mild.
+    if alerts == DEFAULT_ALERTS or may_fit_a_rule(matchers, working):
         return None
-    return _NO_RULE_FITS.format(matchers=server.alerts, labels=describe_labels(matchers, rules))
+    return _NO_RULE_FITS.format(matchers=alerts, labels=describe_labels(matchers, working))
 
 
-def _list_rules(client: Client, server: Prometheus, deadline: Deadline) -> list[Labels] | str:
-    """The alerting rules that work, or why there are none to go by."""
+def _list_rules(client: Client, server: Prometheus) -> list[_Rule]:
+    """List the alerting rules; none if the server has no such list. Raises CallFailed."""
     where = f"Prometheus at {url_origin(server.url)}"
     path = "/api/v1/rules?type=alert&exclude_alerts=true"
     try:
-        answer = _get(client, server, where, path, deadline, _Rules)
-    except CallFailed as error:
-        return f"doesn't list its rules ({printable_line(str(error))})"
+        deadline = Deadline(_RULES_TIMEOUT)
+        answer = _get(client, server, where, path, deadline, _Rules, max_bytes=_MAX_RULES_BYTES)
+    except Answered as error:
+        if error.status in (404, 501):
+            return []
+        raise
     if answer.warnings:
-        return "lists only a part of its rules"
-    working: list[Labels] = [
-        {**(rule.labels or {}), "alertname": rule.name}
-        for group in answer.data.groups or ()
-        for rule in group.rules or ()
-        if rule.type == "alerting" and rule.health != "err"
-    ]
-    return working or "no alerting rule that works"
+        raise Unanswered(f"{where}: it lists only a part of its rules")
+    groups = answer.data.groups or ()
+    return [rule for group in groups for rule in group.rules or () if rule.type == "alerting"]
 
 
 def ask_alertmanager(
@@ -139,12 +177,17 @@ def ask_alertmanager(
             return State.UNKNOWN, _JUST_STARTED.format(until=local(started + _REFILL, zone))
     series = [
         Series(
-            {"alertname": printable_line(alert.labels.get("alertname", "without a name"))},
+            {
+                "alertname": printable_line(alert.labels.get("alertname", "without a name")),
+                "severity": alert.labels.get("severity", ""),
+            },
             alert.starts_at.timestamp(),
         )
         for alert in firing
     ]
-    return evaluate_alerts(series, (), zone)
+    return evaluate_alerts(
+        series, (), AlertQuestion("alertmanager.alerts", server.alerts, now, zone)
+    )
 
 
 def _read_start(
@@ -169,13 +212,22 @@ def _get[T](
     path: str,
     deadline: Deadline,
     kind: type[T],
+    *,
+    max_bytes: int = MAX_BODY_BYTES,
 ) -> T:
-    reply = get(client, server, server.url.rstrip("/") + path, deadline).reply
+    body = bytearray()
+
+    def collect(chunk: bytes) -> None:
+        body.extend(chunk)
+        if len(body) > max_bytes:
+            raise AnswerTooLarge(f"{where}: the answer has more than {max_bytes} bytes")
+
+    reply = get(client, server, server.url.rstrip("/") + path, deadline, collect).reply
     if reply.status in (401, 403):
         raise Forbidden(reply.status, "", f"{where}: {explain_refusal(server, reply)}")
     if reply.status != 200:
         raise Answered(reply.status, "", f"{where}: it answers {reply.status}")
     try:
-        return msgspec.json.decode(reply.body, type=kind)
+        return msgspec.json.decode(body, type=kind)
     except UNREADABLE:
         raise Unanswered(f"{where}: its answer can't be read: check url") from None

@@ -17,12 +17,14 @@ from chaosd.calls import Answered, CallFailed, Forbidden, ServerFault, Unanswere
 from chaosd.config.model import Alertmanager, Configuration, Probe, Prometheus
 from chaosd.http import UNREADABLE, Client, Deadline, Reply, printable_line, url_origin
 from chaosd.interfaces import Clock, Loaded
-from chaosd.probes.alerts import ask_alertmanager, why_no_rule_fits
+from chaosd.probes.alerts import RuleCheck, ask_alertmanager
 from chaosd.probes.judge import (
     ALERTS,
     NO_ALERTS,
+    AlertQuestion,
     Series,
     State,
+    evaluate_alerts,
     evaluate_probe,
     next_answer,
     probes,
@@ -35,7 +37,7 @@ EVERY = 10.0
 _TIMEOUT = 5.0
 _GIVE_UP_AFTER = 60.0  # a name server may take longer than any timeout
 _MAX_IDLE = 5.0  # a reload may add a probe at any time
-_WORST_FIRST = (State.FAILS, State.UNKNOWN, State.HOLDS)
+_WORST_FIRST = (State.FAILS, State.UNRATED, State.UNKNOWN, State.HOLDS)
 type _Question = tuple[tuple[Prometheus | None, Alertmanager | None], Probe]
 
 
@@ -196,6 +198,7 @@ class ProbeChecker:
     ) -> None:
         self._client = client or Client()
         self._now = now
+        self._rules = RuleCheck(self._client)
 
     def ask(self, configuration: Configuration, probe: Probe) -> tuple[State, str]:
         """Check a probe now, and return its state and a detail. A failed call doesn't raise."""
@@ -210,7 +213,7 @@ class ProbeChecker:
             result = query(self._client, configuration.prometheus, probe.query, deadline)
         except CallFailed as error:
             return _unknown(error)
-        return evaluate_probe(probe, result.series, result.warnings, configuration.windows.zone)
+        return evaluate_probe(probe, result.series, result.warnings)
 
     def close(self) -> None:
         """Close idle connections."""
@@ -242,12 +245,12 @@ class ProbeChecker:
     ) -> tuple[State, str]:
         result = query(self._client, server, probe.query, deadline)
         series = [series for series in result.series if series != NO_ALERTS]
-        state, detail = evaluate_probe(probe, series, result.warnings, zone)
+        now = self._now()
+        question = AlertQuestion("prometheus.alerts", server.alerts, now, zone)
+        state, detail = evaluate_alerts(series, result.warnings, question)
         doubtful = alone and state is State.HOLDS
         has_alerts = NO_ALERTS not in result.series
-        if doubtful and (
-            why := why_no_rule_fits(self._client, server, deadline, has_alerts=has_alerts)
-        ):
+        if doubtful and (why := self._rules.find_problem(server, now, has_alerts=has_alerts)):
             return State.UNKNOWN, why
         return state, detail
 

@@ -3,15 +3,17 @@
 :mod:`chaosd.probes.ask` checks each probe every 10 seconds, so nothing here waits.
 """
 
+import json
 import math
 import operator
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from enum import StrEnum
+from itertools import islice
 
 from msgspec import Struct
 
-from chaosd.config.model import Configuration, Probe, ProbeTime
+from chaosd.config.model import DEFAULT_ALERTS, Configuration, Probe, ProbeTime
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import local, several
 
@@ -33,6 +35,9 @@ _COMPARE = {
     "!=": operator.ne,
 }
 _UNIX_TIMES = range(1_000_000_000, 10_000_000_000)  # in Unix seconds; ALERTS itself is 1
+_STANDING = timedelta(days=1)
+"""An alert that has fired for longer is probably no incident."""
+_MAX_LEFT_OUT = 5
 
 
 class State(StrEnum):
@@ -40,6 +45,9 @@ class State(StrEnum):
 
     HOLDS = "holds"
     FAILS = "fails"
+    UNRATED = "unrated"
+    """Only alerts without a severity are firing. They may be serious, so they stop kills. They may
+    be trivial, so no kill is blamed for them."""
     UNKNOWN = "unknown"
 
 
@@ -87,11 +95,9 @@ def _alerts_query(matchers: str) -> str:
 
 
 def evaluate_probe(
-    probe: Probe, results: Sequence[Series], warnings: Sequence[str], zone: str
+    probe: Probe, results: Sequence[Series], warnings: Sequence[str]
 ) -> tuple[State, str]:
-    """Compare a query's result with what the probe expects. The detail shows times in ``zone``."""
-    if probe.name == ALERTS:
-        return evaluate_alerts(results, warnings, zone)
+    """Compare a query's result with what the probe expects."""
     if probe.expect == "empty":
         if results:
             return State.FAILS, f"the query gives {_describe_series(results)}, expected none"
@@ -132,28 +138,53 @@ def _describe_series(results: Sequence[Series]) -> str:
     return f"{several(len(results), 'result')}, such as {{{labels[:200]}}} {results[0].value:g}"
 
 
+class AlertQuestion(Struct, frozen=True):
+    """Which alerts were asked for, and when. ``key`` is where ``matchers`` are configured."""
+
+    key: str
+    matchers: str
+    now: datetime
+    zone: str
+
+
 def evaluate_alerts(
-    results: Sequence[Series], warnings: Sequence[str], zone: str
+    results: Sequence[Series], warnings: Sequence[str], question: AlertQuestion
 ) -> tuple[State, str]:
     """Whether one of these series is an alert. The value of each is the time when it began."""
-    alerts = sorted(
-        (
-            series.value if _UNIX_TIMES.start <= series.value < _UNIX_TIMES.stop else math.inf,
-            series.labels["alertname"],
-        )
-        for series in results
-        if "alertname" in series.labels
-    )
-    if alerts:
-        since, name = alerts[0]
-        others = len({name for _, name in alerts}) - 1
-        known = not math.isinf(since)
-        at = f" since {local(datetime.fromtimestamp(since, UTC), zone)}" if known else ""
-        more = f" (and {several(others, 'more alert')})" if others else ""
-        return State.FAILS, f"the alert {name} is firing{at}{more}"
-    if results:
-        return State.UNKNOWN, "Prometheus has no samples of 5 minutes ago: it may have just started"
-    return _unknown_if_warned(warnings) or (State.HOLDS, "no critical alert is firing")
+    alerts = sorted((series for series in results if "alertname" in series.labels), key=_by_age)
+    if not alerts:
+        if results:
+            why = "Prometheus has no samples of 5 minutes ago: it may have just started"
+            return State.UNKNOWN, why
+        return _unknown_if_warned(warnings) or (State.HOLDS, "no serious alert is firing")
+    # An alert that the user's own matchers select is serious, with or without a severity.
+    is_chosen = not question.matchers.startswith(DEFAULT_ALERTS)
+    serious = [alert for alert in alerts if is_chosen or alert.labels.get("severity")]
+    since, name = _by_age((serious or alerts)[0])
+    detail = f"the alert {name} is firing"
+    if not math.isinf(since):
+        detail += f" since {local(datetime.fromtimestamp(since, UTC), question.zone)}"
+    if others := len({alert.labels["alertname"] for alert in alerts}) - 1:
+        detail += f" (and {several(others, 'more alert')})"
+    return State.FAILS if serious else State.UNRATED, detail + _advise_on_standing(alerts, question)
+
+
+def _by_age(alert: Series) -> tuple[float, str]:
+    """Return when an alert began, or infinity if that is unknown, and its name."""
+    is_time = _UNIX_TIMES.start <= alert.value < _UNIX_TIMES.stop
+    return alert.value if is_time else math.inf, alert.labels["alertname"]
+
+
+def _advise_on_standing(alerts: Sequence[Series], question: AlertQuestion) -> str:
+    """Give the setting that leaves out the alerts which have fired for over a day, if any have."""
+    long_ago = (question.now - _STANDING).timestamp()
+    standing = dict.fromkeys(name for since, name in map(_by_age, alerts) if since < long_ago)
+    if not standing:
+        return ""
+    left_out = (f"alertname!={json.dumps(name, ensure_ascii=False)}" for name in standing)
+    matchers = ", ".join([question.matchers, *islice(left_out, _MAX_LEFT_OUT)])
+    in_yaml = matchers.replace("'", "''")
+    return f". To leave out what has fired for over a day, set {question.key}: '{in_yaml}'"
 
 
 def next_answer(previous: Answer | None, state: State, detail: str, at: datetime) -> Answer:
@@ -186,17 +217,19 @@ def failures(
     answers: Mapping[str, Answer],
     now: datetime,
     when: ProbeTime = "during",
+    states: Container[State] = (State.FAILS,),
 ) -> Iterator[tuple[Probe, str]]:
     """Yield the probes that a kill has apparently made fail, each with its detail.
 
     All of them held before the kill. A single failure doesn't count, since one request may hit a
-    pod that is just stopping. Neither does a probe without an answer.
+    pod that is just stopping. Neither does a probe without an answer. ``states`` are those that
+    count as a failure.
     """
     for probe in probes_of_policy(configuration, policy):
         answer = answers.get(probe.name)
         if when not in probe.when or answer is None or answer.since == answer.at:
             continue
-        if _current_state(answer, now)[0] is State.FAILS:
+        if _current_state(answer, now)[0] in states:
             yield probe, answer.detail
 
 

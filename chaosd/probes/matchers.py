@@ -52,7 +52,7 @@ def parse_matchers(text: str) -> list[Matcher]:
 def rules_that_count(matchers: Sequence[Matcher], rules: Sequence[Labels]) -> list[Labels]:
     """Leave out chaosd's own rules, unless a matcher asks for alerts by name.
 
-    Some of them are critical, and would hide that the default fits none of the user's. Those that
+    Some of them are critical, and would hide that a matcher fits none of the user's. Those that
     never stop a kill don't count even by name.
     """
     if any(matcher.label == _NAME and matcher.operator[0] == "=" for matcher in matchers):
@@ -64,7 +64,7 @@ def may_fit_a_rule(matchers: Sequence[Matcher], rules: Sequence[Labels]) -> bool
     """Whether an alert of one of these rules may fit all the matchers.
 
     An alert also has the labels of its series, which are unknown here. So only labels that some
-    rule sets are tested, and ``severity``: without it in any rule, the default is the wrong one.
+    rule sets are tested, and ``severity``: if no rule has it, no alert will.
     """
     labels = {_SEVERITY}.union(*rules)
     tested = [matcher for matcher in matchers if matcher.label in labels]

@@ -5,7 +5,7 @@ from msgspec import Struct
 from chaosd.calls import NotSent
 from chaosd.config.headers import Header
 from chaosd.config.model import Alertmanager, Probe, Prometheus
-from chaosd.http import Client, Deadline, Reply, read_password, read_token
+from chaosd.http import Client, Deadline, Reply, Sink, read_password, read_token
 
 type Server = Prometheus | Alertmanager | Probe
 _NO_TENANT = b"no org id"  # the answer of Mimir and Cortex (grafana/dskit, user/id.go)
@@ -18,8 +18,13 @@ class Answer(Struct, frozen=True):
     secrets: tuple[str, ...]
 
 
-def get(client: Client, server: Server, url: str, deadline: Deadline) -> Answer:
-    """GET ``url``. Files are read each time, because Secrets are rotated. Raises CallFailed."""
+def get(
+    client: Client, server: Server, url: str, deadline: Deadline, sink: Sink | None = None
+) -> Answer:
+    """GET ``url``. Files are read each time, because Secrets are rotated. Raises CallFailed.
+
+    With status 200, a ``sink`` gets the body.
+    """
     token = read_token(server.bearer_token_file)
     headers = {header.name: header.value or _read_value(header) for header in server.headers}
     from_files = [headers[header.name] for header in server.headers if not header.value]
@@ -31,6 +36,7 @@ def get(client: Client, server: Server, url: str, deadline: Deadline) -> Answer:
         None,
         deadline,
         token and f"Bearer {token}",
+        sink,
         extra=headers,
         has_secret=bool(from_files),
     )

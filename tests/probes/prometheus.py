@@ -26,7 +26,7 @@ def samples(folder: Path, *minutes_ago: float) -> Path:
     return path
 
 
-def ask(server: Prometheus, alerts: str = 'severity="critical"') -> tuple[State, str]:
+def ask(server: Prometheus, alerts: str = model.DEFAULT_ALERTS) -> tuple[State, str]:
     whole = configured(prometheus=model.Prometheus(url=server.url, alerts=alerts))
     (ready,) = probes(whole)
     with closing(ProbeChecker()) as asker:

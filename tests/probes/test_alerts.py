@@ -27,7 +27,7 @@ from tests.victims.etcd.stub import Pieces, Stub, http
 PAGE = (Path(__file__).parents[2] / "docs" / "probes.md").read_text()
 EXAMPLES = re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL)
 POLICY = "policies: [{name: web, target: pod, action: evict, schedule: {every: 1h}}]\n"
-QUIET = (State.HOLDS, "no critical alert is firing")
+QUIET = (State.HOLDS, "no serious alert is firing")
 NO_RECEIVER = "{route: {receiver: nobody}, receivers: [{name: nobody}]}"
 OWN_RULES = Path(__file__).parents[2] / "deploy" / "monitoring" / "alerts.yaml"
 HALF_MINUTES = [n / 2 for n in range(14)]
@@ -97,7 +97,7 @@ def test_a_matcher_that_fits_no_rule_gives_no_all_clear(tmp_path: Path) -> None:
     rules["groups"].append({"name": "theirs", "rules": theirs})
     with Prometheus(tmp_path, samples(tmp_path, *HALF_MINUTES), rules) as server:
         until(lambda: ask(server, 'severity="page"')[0] is State.FAILS)
-        state, detail = ask(server)
+        state, detail = ask(server, 'severity="critical"')
         assert state is State.UNKNOWN
         assert 'severity="critical" fits none' in detail
         assert 'They have severity="page", severity="ticket". Set prometheus.alerts' in detail
@@ -117,8 +117,8 @@ def test_the_rules_of_chaosd_alone_give_no_all_clear(tmp_path: Path) -> None:
     "rules",
     [
         http(b"404 page not found", 404),
+        http(b"", 501),
         http({"status": "success", "data": {"groups": []}}),
-        http({"data": {"groups": [{"rules": [{"type": "alerting"}]}]}, "warnings": ["down"]}),
     ],
 )
 def test_a_store_that_gets_alerts_need_not_list_their_rules(rules: Pieces) -> None:
@@ -147,6 +147,80 @@ def test_a_store_without_a_ruler_that_works(rules: Pieces) -> None:
     assert detail.startswith("chaosd can't see alerts")
 
 
+def listing(severity: str, *, health: str = "ok", padding: int = 0) -> Pieces:
+    rule = {"type": "alerting", "name": "Down", "health": health, "labels": {"severity": severity}}
+    return http({"data": {"groups": [{"rules": [{**rule, "query": " " * padding}]}]}})
+
+
+def states_with(*lists: Pieces, minutes_apart: float = 4) -> list[State]:
+    """Ask for critical alerts once for each list of rules. Others are firing."""
+    now = datetime.now(UTC)
+    rules = lists[0]
+    states = []
+    with (
+        Stub(lambda request: rules if "/rules" in request.path else http(vector())) as stub,
+        closing(ProbeChecker(now=lambda: now)) as asker,
+    ):
+        server = model.Prometheus(url=stub.url, alerts='severity="critical"')
+        configuration = configured(prometheus=server)
+        for answer in lists:
+            rules = answer
+            states.append(asker.ask(configuration, probes(configuration)[0])[0])
+            now += timedelta(minutes=minutes_apart)
+    return states
+
+
+@pytest.mark.parametrize(
+    "error",
+    [
+        http(b"no healthy upstream", 503),
+        http(b"", 403),
+        http(b"<html>"),
+        http({"data": {"groups": []}, "warnings": ["a ruler is down"]}),
+    ],
+)
+def test_an_error_in_place_of_the_rules_changes_nothing(error: Pieces) -> None:
+    lists = (error, listing("page"), error, listing("critical"), error)
+    assert states_with(*lists) == [State.UNKNOWN] * 3 + [State.HOLDS] * 2
+
+
+def test_the_rules_are_read_every_few_minutes() -> None:
+    lists = (listing("critical"), listing("page"), listing("page"))
+    assert states_with(*lists, minutes_apart=2) == [State.HOLDS, State.HOLDS, State.UNKNOWN]
+
+
+def test_a_long_list_of_rules_is_read() -> None:
+    lists = (listing(severity, padding=MAX_BODY_BYTES) for severity in ("critical", "page"))
+    assert states_with(*lists) == [State.HOLDS, State.UNKNOWN]
+
+
+def test_broken_rules_give_no_all_clear_while_old_alerts_linger() -> None:
+    assert states_with(listing("critical", health="err")) == [State.UNKNOWN]
+
+
+def test_the_printed_setting_leaves_out_only_the_standing_alerts(tmp_path: Path) -> None:
+    (tmp_path / "alertmanager.yaml").write_text(NO_RECEIVER)
+    later = 25 * 60
+    with alertmanager(tmp_path) as url:
+        fire(url, "Watchdog", "none")
+        fire(url, "DiskFilling", "Warning")
+        fire(url, "KubeSchedulerDown", "critical")
+        fire(url, "Bob's disk, (again)", "page")
+        configuration = configured(alertmanager=model.Alertmanager(url=url))
+        assert "leave out" not in ask_for_alerts(configuration, 23 * 60)[1]
+        state, detail = ask_for_alerts(configuration, later)
+        assert state is State.FAILS
+        _, setting = detail.split(" set alertmanager.")
+        configuration = example(f"alertmanager:\n  url: {url}\n  {setting}\n", url)
+        assert ask_for_alerts(configuration, later) == QUIET
+        fire(url, "Unlabelled", "")
+        assert ask_for_alerts(configuration)[0] is State.UNRATED
+        fire(url, "CheckoutDown", "sev1")
+        state, detail = ask_for_alerts(configuration)
+        assert state is State.FAILS
+        assert detail.startswith("the alert CheckoutDown is firing")
+
+
 def test_the_documented_probes_pass_when_all_is_well(no_rules: Prometheus) -> None:
     """Also before the first error ever."""
     states: dict[str, State] = {}
@@ -173,13 +247,13 @@ def test_the_documented_alertmanager_probe(no_rules: Prometheus, tmp_path: Path)
         fire(url, "ChaosdNotRecovered", "critical")
         fire(url, "ChaosdDataLost", "critical")
         fire(url, "ChaosdKillFailed", "critical")
-        fire(url, "DiskFilling", "subcritical")
+        fire(url, "DiskFilling", "warning")
         assert [ask_for_alerts(alone), ask_for_alerts(both)] == [QUIET, QUIET]
         fire(url, "CheckoutDown", "page")
         for state, detail in map(ask_for_alerts, (alone, both)):
             assert state is State.FAILS
             assert detail.startswith("the alert CheckoutDown is firing since ")
-        matchers = 'severity="page", alertname!~"Checkout.*|a,b"'
+        matchers = 'severity=~"page|warn", alertname!~"Checkout.*|a,b"'
         others = configured(alertmanager=model.Alertmanager(url=url, alerts=matchers))
         assert ask_for_alerts(others) == QUIET
     assert ask_for_alerts(both)[0] is State.UNKNOWN

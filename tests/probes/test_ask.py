@@ -40,7 +40,8 @@ def test_a_prometheus_hint_does_not_count_as_missing_data(
 ) -> None:
     """Thanos sends both as warnings."""
     empty = Probe(name="errors", query="errors", expect="empty")
-    with Stub(http(vector() | {"warnings": [warning]})) as stub:
+    answer = http(vector() | {"warnings": [warning]})
+    with Stub(lambda request: http(b"", 404) if "/rules" in request.path else answer) as stub:
         whole = configured(prometheus=Prometheus(url=stub.url), probes=(empty,))
         assert [asker.ask(whole, probe)[0] for probe in probes(whole)] == [state, state]
 

@@ -154,11 +154,21 @@ def test_a_silent_probe_after_a_kill_is_not_blamed_on_the_kill() -> None:
     assert watched.scene.ledger().halt is None
 
 
-def test_an_alert_ends_a_drain() -> None:
+@pytest.mark.parametrize("state", [State.FAILS, State.UNRATED])
+def test_an_alert_ends_a_drain(state: State) -> None:
     """Its node returns to service before its time."""
     watched = Watched(Scene(configured(drains(), prometheus=PROMETHEUS), shop))
     watched.process.attempt(policy="nodes")
     watched.says(State.HOLDS, EVERY)
     assert taints(watched.scene) != []
-    watched.says(State.FAILS)
+    watched.says(state)
     assert taints(watched.scene) == []
+
+
+@pytest.mark.parametrize(("state", "failed"), [(State.FAILS, {ALERTS}), (State.UNRATED, set())])
+def test_an_alert_without_a_severity_counts_against_no_kill(state: State, failed: set[str]) -> None:
+    watched = Watched(Scene(configured(prometheus=PROMETHEUS), on.web(3, opt_in=True)))
+    assert watched.process.attempt().result == "killed"
+    watched.says(state, 3 * EVERY)
+    assert only(watched.scene).probes.keys() == failed
+    assert codes(watched.process.attempt()) == {Code.ALERT_FIRING}

@@ -8,14 +8,15 @@ from chaosd.config.model import NO_PROBE, Configuration, Probe, Prometheus
 from chaosd.probes.judge import (
     ALERTS,
     FRESH,
+    AlertQuestion,
     Answer,
     Series,
     State,
     against_kill,
+    evaluate_alerts,
     evaluate_probe,
     failures,
     next_answer,
-    probes,
 )
 from chaosd.reasons import Code
 from tests.support.scenes.scene import START, configured, policy
@@ -57,25 +58,25 @@ def test_a_result_is_compared_with_what_is_expected(
 ) -> None:
     """And only one number can be compared."""
     result = [Series({"n": str(n)}, value) for n, value in enumerate(values)]
-    assert evaluate_probe(Probe(name="x", query="x", expect=expect), result, (), "UTC")[0] is state
+    assert evaluate_probe(Probe(name="x", query="x", expect=expect), result, ())[0] is state
 
 
 def test_an_empty_result_with_a_warning_does_not_pass() -> None:
     """As when one of several stores could not be read."""
     probe = Probe(name="x", query="x", expect="empty")
-    assert evaluate_probe(probe, (), ("store is away",), "UTC")[0] is State.UNKNOWN
+    assert evaluate_probe(probe, (), ("store is away",))[0] is State.UNKNOWN
 
 
 def test_the_oldest_alert_is_named_with_its_time() -> None:
     """In the time zone of the configuration."""
-    (ready,) = probes(configured(prometheus=KNOWN))
     firing = [
         Series({"alertname": "Late"}, START.timestamp()),
         Series({"alertname": "KubeAPIDown"}, START.timestamp() - 3600),
         Series({"alertname": "Timeless"}, 1),
         Series({"alertname": "Timeless"}, 1e300),
     ]
-    state, detail = evaluate_probe(ready, firing, (), "Europe/Berlin")
+    question = AlertQuestion("prometheus.alerts", 'team="shop"', START, "Europe/Berlin")
+    state, detail = evaluate_alerts(firing, (), question)
     assert state is State.FAILS
     since = "Wed 2026-03-04 10:00:00 Europe/Berlin"
     assert detail == f"the alert KubeAPIDown is firing since {since} (and 2 more alerts)"
@@ -95,7 +96,7 @@ def test_only_a_fresh_good_answer_lets_a_kill_through() -> None:
     assert code(whole) == {Code.PROBE_NO_DATA}
 
 
-def test_critical_alerts_stop_every_policy() -> None:
+def test_alerts_stop_every_policy() -> None:
     """Also one that names its probes, unless the configuration says that no alert does."""
     alone = policy(probes=NO_PROBE)
     whole = configured(alone, prometheus=KNOWN, probes=(ERRORS,))

@@ -1,4 +1,4 @@
-"""The ready-made probe for critical alerts, asked of a real Prometheus."""
+"""The ready-made probe for alerts, asked of a real Prometheus."""
 
 from collections.abc import Iterator
 from contextlib import closing
@@ -56,7 +56,7 @@ def has_all_alerts(server: Prometheus) -> bool:
 
 
 def test_a_firing_alert_is_named(firing: Prometheus) -> None:
-    """With its time; by default those of severity critical count."""
+    """With its time."""
     state, words = ask(firing)
     assert state is State.FAILS
     assert words.startswith("the alert KubeAPIDown is firing since ")
@@ -66,7 +66,7 @@ def test_a_firing_alert_is_named(firing: Prometheus) -> None:
 def test_no_other_alert_counts(firing: Prometheus, severity: str) -> None:
     """Not one that is pending, nor that for workloads which chaosd counts itself."""
     answer = ask(firing, alerts=f'severity="{severity}"')
-    assert answer == (State.HOLDS, "no critical alert is firing")
+    assert answer == (State.HOLDS, "no serious alert is firing")
 
 
 def test_a_prometheus_that_has_just_started_is_inconclusive(tmp_path: Path) -> None:
@@ -97,6 +97,54 @@ def test_a_firing_alert_stops_kills_and_so_does_silence(firing: Prometheus) -> N
         assert codes(attempt(url=f"http://127.0.0.1:{port}")) == {Code.PROBE_NO_DATA}
         assert codes(attempt(alerts='severity="page"')) == {Code.PROBE_NO_DATA}
         assert attempt(alerts='severity="pending"').result == "killed"
+
+
+def rules_of(*alerts: tuple[str, str | None]) -> dict[str, object]:
+    """Rules that always fire, each with a name and a severity."""
+    rules = [
+        {"alert": name, "expr": "vector(1)", "labels": {"severity": severity} if severity else {}}
+        for name, severity in alerts
+    ]
+    return {"groups": [{"name": "x", "rules": rules}]}
+
+
+@pytest.mark.parametrize(
+    ("alerts", "state"),
+    [
+        ([("CheckoutDown", "page")], State.FAILS),
+        ([("CheckoutDown", "P1")], State.FAILS),
+        ([("HeartbeatMissing", "warning-high")], State.FAILS),
+        ([("CheckoutDown", None)], State.UNRATED),
+        ([], State.HOLDS),
+    ],
+    ids=["page", "P1", "almost mild", "no severity", "only mild ones"],
+)
+def test_by_default_any_alert_stops_kills_unless_it_is_mild_or_a_heartbeat(
+    tmp_path: Path, alerts: list[tuple[str, str | None]], state: State
+) -> None:
+    mild = ("none", "info", "warning", "Warning", "TICKET", "low", "minor", "p3", "P4", "p5")
+    alerts = [
+        *alerts,
+        *((f"Mild{number}", severity) for number, severity in enumerate(mild)),
+        ("Watchdog", None),
+        ("DeadMansSwitch", "critical"),
+        ("ChaosdNotRecovered", "critical"),
+    ]
+    past = samples(tmp_path, *(n / 2 for n in range(2, 14)))
+    with Prometheus(tmp_path, past, rules_of(*alerts)) as server, closing(ProbeChecker()) as asker:
+        until(lambda: count_alerts(server) == len(alerts))
+        configuration = configured(prometheus=model.Prometheus(url=server.url))
+        scene = Scene(configuration, on.web(3, opt_in=True))
+        process = scene.leader()
+        ProbeWatch(process.context, asker, lambda do: do()).step()
+    assert (process.context.probes.answers or {})["alerts"].state is state
+    assert codes(process.attempt()) == (set() if state is State.HOLDS else {Code.ALERT_FIRING})
+    assert len(scene.victims()) == (state is State.HOLDS)
+
+
+def count_alerts(server: Prometheus) -> int:
+    now = datetime.now(UTC)
+    return len(server.during("ALERTS", now, now))
 
 
 def test_hypotheses_of_chaos_toolkit_hold_or_fail(firing: Prometheus, tmp_path: Path) -> None:

@@ -58,6 +58,7 @@ def _section(title: str, path: str, node: Json) -> str:
             links.append(_link(name, key_schema) + (" (**required**)" if name in required else ""))
             continue
         default = _default(defaults.get(name, key_schema.get("default")))
+        default = default.replace("|", r"\|")  # even in code, it would end the cell
         note = "**Required.** " if name in required else ""
         meaning = " ".join(key_schema["description"].split())
         rows.append([f"`{name}`", _type(key_schema), default, note + meaning])
