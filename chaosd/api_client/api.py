@@ -122,6 +122,9 @@ class Api:
         self._list_timeout = list_timeout
         self._cache: _ReadCache | None = None
         self._lists: SharedLists | None = None
+        self.forbidden_calls = set[tuple[str, str]]()
+        """The verb and resource of each call that got a 403, here or in a copy. The check of
+        permissions removes those that it has looked into."""
 
     def for_one_question(self, seconds: float = math.inf, most: int = _MAX_CACHED_OBJECTS) -> Self:
         """Return a copy that caches its reads, and fails them after ``seconds`` real seconds.
@@ -442,6 +445,8 @@ class Api:
             self._observe(call.verb, call.resource, code, ended - started)
         if reply.status < 500:  # a gateway's own error page says nothing about the API server
             _synchronize_clock(self.clock, reply, started, ended)
+        if reply.status == 403:
+            self.forbidden_calls.add((call.verb, call.resource))
         if not 200 <= reply.status < 300:
             raise error_of(reply)
         return reply.body
