@@ -21,6 +21,8 @@ MAX_LATE = timedelta(seconds=30)
 """How long after its scheduled time an attempt may still start."""
 MAX_REDRAW_TIME = MAX_LATE / 3
 """Attempts run one at a time, and those of other policies must not become too late."""
+_MAX_HISTORY_FAILURE = timedelta(hours=3)
+"""For how long kills go on while the history can't be written. The ledger has to keep them all."""
 _NO_CONFIGURATION = Reason(Code.CONFIGURATION_INVALID, "there is no valid configuration")
 
 
@@ -64,6 +66,7 @@ def admit(
         *_clock_reasons(conditions, configuration.windows.zone),
         *window_reasons(policy, conditions.now),
         *_outage_reasons(conditions, configuration, policy),
+        *_history_reasons(conditions, configuration.windows.zone),
         *against_kill(configuration, policy.name, conditions.probes, conditions.now),
         *limit_reasons(
             conditions.ledger, configuration.limits, policy, conditions.now, policy.fewest_pods
@@ -259,6 +262,14 @@ def _outage_reasons(
         return ()
     detail = f"the API server or chaosd {why}: kills resume at {local(ends, zone)}"
     return (Reason(Code.AFTER_OUTAGE, detail),)
+
+
+def _history_reasons(conditions: Conditions, zone: str) -> Reasons:
+    failure = conditions.ledger.history_failure
+    if failure is None or conditions.now - failure.since < _MAX_HISTORY_FAILURE:
+        return ()
+    detail = f"no write of the history has worked since {local(failure.since, zone)}"
+    return (Reason(Code.HISTORY_UNWRITABLE, f"{detail}: {failure.error}"),)
 
 
 def _configuration_reasons(configuration: Configuration, intent: Intent, now: datetime) -> Reasons:

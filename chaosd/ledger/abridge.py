@@ -3,7 +3,8 @@
 An outcome here is a closed intent in ``Ledger.outcomes``, not what a kill proved.
 
 The history has its own copy of each kill some minutes after the deadline, so nothing is lost. If it
-hasn't yet, ``pruned_until`` makes it report that time as a gap.
+hasn't yet, ``pruned_until`` makes it report that time as a gap. While the history is known to be
+unwritable, outcomes are abridged only so that a halt still fits.
 """
 
 from collections.abc import Iterator

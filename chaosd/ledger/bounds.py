@@ -61,6 +61,7 @@ def bound_ledger(ledger: Ledger, known: Ledger | None = None) -> Ledger:
         lost_counts=_clip_all(_by_valid_key(ledger.lost_counts, "")),
         broken=_clip_all(_by_valid_key(ledger.broken, "")),
         failing_checks=_clip_all(_by_valid_key(ledger.failing_checks, "")),
+        history_failure=_clip_all(ledger.history_failure),
     )
 
 

@@ -222,6 +222,13 @@ class Resumed(Struct, frozen=True, rename="camel", omit_defaults=True):
     have been restored from a snapshot."""
 
 
+class HistoryFailure(Struct, frozen=True):
+    """No copy of the ledger's kills to the history has worked ``since`` that time."""
+
+    since: _Time
+    error: str
+
+
 class Step(Struct, frozen=True, rename="camel", omit_defaults=True):
     """One request of an action. It is reserved in the ledger before it is sent."""
 
@@ -723,6 +730,9 @@ class Ledger(Struct, frozen=True, rename="camel"):
     """The workloads that were passed over because their check failed beforehand, by their key."""
     refusing_hosts: dict[str, HostRefusal] = field(default_factory=dict)
     """The hosts that answered 403 or 429 at the front door, by ``namespace/host``."""
+    history_failure: HistoryFailure | None = None
+    """Set while the history can't be written. The ledger may then have the only record of a failed
+    kill, so it keeps its outcomes whole."""
     packed_outcomes: str = ""
     """Only in the stored text of a large ledger: see :mod:`chaosd.ledger.packing`."""
 

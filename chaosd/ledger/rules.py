@@ -83,6 +83,7 @@ from chaosd.ledger.ledger import (
     KEEP,
     REPORTED,
     Halt,
+    HistoryFailure,
     Intent,
     LastKill,
     Leader,
@@ -643,10 +644,16 @@ def cancel_request(ledger: Ledger, request: Request, result: str) -> Ledger:
     return answer_request(post_request(ledger, request), request.id, result, (CANCELLED,))
 
 
+def note_history_error(ledger: Ledger, error: str | None, now: datetime) -> Ledger:
+    """Record how a copy to the history ended. ``error`` is None if it worked."""
+    since = ledger.history_failure.since if ledger.history_failure else now
+    return replace(ledger, history_failure=None if error is None else HistoryFailure(since, error))
+
+
 def prune(ledger: Ledger, now: datetime, keep: timedelta, needs: Needs | None = None) -> Ledger:
     """Forget what is no longer needed.
 
-    - outcomes after 25 hours
+    - outcomes after 25 hours, unless the history can't be written
     - last kills after ``keep``, and sooner if they are many and ``needs`` says that it is safe
     - requests an hour after they expired
     - halts and pauses once they have ended
@@ -662,6 +669,8 @@ def prune(ledger: Ledger, now: datetime, keep: timedelta, needs: Needs | None = 
         for key, intent in ledger.outcomes.items()
         if (intent.closed_at or intent.reserved_at) > horizon
     }
+    if ledger.history_failure:
+        outcomes = ledger.outcomes
     pruned = (old for key, old in ledger.outcomes.items() if key not in outcomes)
     closed_times = [old.closed_at or old.reserved_at for old in pruned if not old.dry_run]
     return replace(

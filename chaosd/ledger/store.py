@@ -314,6 +314,8 @@ def fit(ledger: Ledger) -> tuple[Ledger, str]:
     size = _size(text)
     if size <= MAX_BYTES:
         return ledger, text
+    if ledger.history_failure and size <= _CRITICAL_BYTES:
+        return ledger, text  # the history may lack those details, so kills stop instead
     shortest = abridge(ledger, len(ledger.outcomes))
     least = _size(encode(shortest))
     if least > MAX_BYTES:

@@ -1,6 +1,7 @@
 """Copy finished kills from the ledger to the history, and then prune the ledger.
 
 The ledger forgets a kill after a day. Both jobs are here so that the copy always comes first.
+While the copy fails, the ledger says so, and forgets no kill.
 """
 
 from datetime import datetime, timedelta
@@ -17,7 +18,7 @@ from chaosd.history.records import HistoryUnreadable
 from chaosd.kill.context import Context
 from chaosd.kill.probe_blame import probe_phase
 from chaosd.ledger.ledger import Ledger
-from chaosd.ledger.rules import prune
+from chaosd.ledger.rules import note_history_error, prune
 from chaosd.ledger.store import LedgerUnusable, LedgerVersion, full_reasons
 from chaosd.review.healed_pods import forget_healed_pods
 from chaosd.review.retention import are_all_surveyed, longest_retention, needs_of
@@ -49,12 +50,13 @@ class Archive:
             is_due or (full_reasons(current.size) and is_surveyed and not self._pruned_by_survey)
         ):
             return
-        self._write_history(now)
+        error = self._write_history(now)
         forget_healed_pods(context)
         keep = longest_retention(configuration)
         needs = needs_of(configuration, context.plan.rates)
 
         def forget(ledger: Ledger) -> Ledger:
+            ledger = note_history_error(ledger, error, now)
             # If this raises, a cut whose broken pod isn't listed yet stays in the ledger.
             return prune(context.reviewer.note_broken_pods(ledger), now, keep, needs)
 
@@ -62,11 +64,11 @@ class Archive:
             self._pruned_at = boot
             self._pruned_by_survey = is_surveyed
 
-    def _write_history(self, now: datetime) -> None:
+    def _write_history(self, now: datetime) -> str | None:
         """Copy closed intents to the history before the ledger forgets them.
 
         An intent is copied once no probe can fail because of it any more, its real traffic is
-        counted, and its witnesses are read. A failure here blocks nothing.
+        counted, and its witnesses are read. Returns the error, or None.
         """
         context = self._context
         try:
@@ -92,3 +94,5 @@ class Archive:
             )
         except (CallFailed, LedgerUnusable, HistoryUnreadable) as error:
             context.report.failed("write the history", error)
+            return str(error)
+        return None

@@ -12,6 +12,7 @@ from chaosd.history.answer import Answer, Place, Question, look_up
 from chaosd.history.records import PIECES, Piece, period_of
 from chaosd.history.store import NAMES
 from chaosd.ledger.ledger import Ledger
+from chaosd.ledger.rules import prune
 from chaosd.ledger.store import LedgerUnusable
 from tests.support.accounts import in_history
 from tests.support.daemon import Died
@@ -161,12 +162,25 @@ def test_a_ledger_that_is_put_back_from_a_backup_leaves_a_gap() -> None:
     assert ask(scene, "shop", at).by_chaosd is None
 
 
-def test_kills_that_the_ledger_prunes_before_they_are_copied_leave_a_gap() -> None:
+def test_a_history_that_could_not_be_written_for_days_catches_up() -> None:
     scene, _, at = after_one_kill()
     scene.fault(do="status", status=403, path="/configmaps/chaosd-history-")
     wait(scene, 2 * DAY)
     scene.sandbox.api.faults.clear()
+    assert ask(scene, "shop", at).by_chaosd is True
+    wait(scene, 700)
+    assert not scene.ledger().outcomes
+    assert ask(scene, "shop", at).by_chaosd is True
+
+
+def test_kills_that_the_ledger_prunes_before_they_are_copied_leave_a_gap() -> None:
+    """As `chaosd ledger` can, while no daemon runs."""
+    scene, process, at = after_one_kill()
+    process.stop()
+    scene.clock.advance(2 * DAY)
+    scene.rewrite(lambda ledger: prune(ledger, scene.now(), timedelta(0)))
     assert "because the history could not be written" in ask(scene, "shop", at).unsure[0]
+    start(scene, "b")
     wait(scene, 700)
     assert ask(scene, "shop", at).by_chaosd is None
     assert ask(scene, "shop", scene.now()).by_chaosd is False

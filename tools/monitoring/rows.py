@@ -175,6 +175,7 @@ REASON_LABELS: Mapping[str, tuple[str, str]] = {
     Code.NOT_LEADING: ("no leader", RED),
     Code.LEDGER_UNREADABLE: ("ledger unusable", RED),
     Code.LEDGER_FULL: ("ledger full", RED),
+    Code.HISTORY_UNWRITABLE: ("history unwritable", RED),
     Code.CLOCK_UNKNOWN: ("clock unknown", RED),
     Code.CLOCK_BACKWARDS: ("clock went back", RED),
 }

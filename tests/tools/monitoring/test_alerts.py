@@ -55,7 +55,8 @@ def unable(reason: str, minutes: int, pod: str = "a") -> dict[str, str]:
 UNABLE = Fires(
     "Policy web of chaosd kills nothing",
     "Policy web has been unable to run for 15 minutes: chaosd's configuration differs from its"
-    " ConfigMap, or chaosd lacks a permission or can't read something. `chaosd status` says which.",
+    " ConfigMap, or chaosd lacks a permission or can't read or write something."
+    " `chaosd status` says which.",
     {"policy": "web"},
 )
 
@@ -271,6 +272,7 @@ CASES = (
     Case("not once", "ChaosdSilent", live(1), "11h", silent(11), "5m"),
     Case("a lasting lag", "ChaosdSilent", unable("configurationChanged", 60), "20m", UNABLE),
     Case("ConfigMap forbidden", "ChaosdSilent", unable("forbidden", 60), "20m", UNABLE),
+    Case("no history", "ChaosdSilent", unable("historyUnwritable", 60), "20m", UNABLE),
     Case("a usual lag", "ChaosdSilent", unable("configurationChanged", 2), "20m"),
     Case("a standby's lag", "ChaosdSilent", unable("configurationChanged", 60, "b"), "20m"),
     Case("not ten yet", "ChaosdSilent", live(1), "9h", None, "5m"),
