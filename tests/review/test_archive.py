@@ -33,6 +33,7 @@ def killed_once(*, spare_failed: bool) -> tuple[Scene, Process]:
 
 def refuse_writes(scene: Scene, status: int = 403) -> None:
     scene.fault(do="status", status=status, verbs=("patch",), path=HISTORY)
+    scene.fault(do="status", status=status, verbs=("create",), path="/configmaps")
 
 
 def wait(scene: Scene, **span: float) -> None:
