@@ -288,7 +288,7 @@ class Code(OpenEnum):
         code="alertFiring",
         clause="an alert is firing ({})",
         step="resolve the alert, or wait until it stops firing",
-        meanings={Table.ATTEMPT: "A critical alert is firing."},
+        meanings={Table.ATTEMPT: "A [serious alert](probes.md) is firing."},
     )
     PROBE_FAILING = ReasonFacts(
         code="probeFailing",
@@ -408,6 +408,20 @@ class Code(OpenEnum):
         meanings={
             Table.ATTEMPT: (
                 "[The ledger](operations.md#the-ledger) is full. Run `chaosd ledger show`."
+            ),
+        },
+    )
+    HISTORY_UNWRITABLE = ReasonFacts(
+        code="historyUnwritable",
+        clause="chaosd can't record its results ({})",
+        step=(
+            "let chaosd create and patch the ConfigMaps chaosd-history-*, for example by raising"
+            " the quota. It tries again every ten minutes"
+        ),
+        meanings={
+            Table.ATTEMPT: (
+                "[The history](operations.md#the-history) couldn't be written for three hours."
+                " `chaosd status` shows the error."
             ),
         },
     )

@@ -7,7 +7,7 @@ from hashlib import sha256
 from chaosd.history.records import HistoryUnreadable, Kill, read_piece
 from chaosd.history.store import HistoryStore
 from chaosd.interfaces import Clock
-from chaosd.ledger.ledger import Ledger
+from chaosd.ledger.ledger import HistoryFailure, Ledger
 
 _READ_EVERY = 3600.0
 """Seconds. The ledger has everything that happened since the history was read, unless it is
@@ -22,15 +22,20 @@ class HistoryCache[T]:
         self.last: T | None = None
         self._read_at = 0.0
         self._abridged: frozenset[str] = frozenset()
+        self._failure: HistoryFailure | None = None
 
     def get(self, ledger: Ledger, read: Callable[[], T]) -> T:
         """A value that lacks nothing but what the ledger has. Raises CallFailed."""
         abridged = frozenset(key for key, old in ledger.outcomes.items() if old.is_abridged)
         is_stale = self._clock.boot() - self._read_at > _READ_EVERY
+        # When writes begin to fail, reads may be refused too. When they work again, the ledger
+        # drops at once the old kills that it kept meanwhile.
+        is_stale |= ledger.history_failure != self._failure
         if self.last is None or is_stale or not abridged <= self._abridged:
             self.last = read()
             self._read_at = self._clock.boot()
             self._abridged = abridged
+            self._failure = ledger.history_failure
         return self.last
 
     def expire(self) -> None:

@@ -75,7 +75,7 @@ def test_a_failure_is_dated_in_the_present_time_zone():
 def test_a_queue_still_has_the_last_history_if_reading_all_of_it_fails():
     scene, records = after_evictions(KEPT)
     records.of(EVICT, Ledger(), CONFIGURATION)
-    scene.fault(do="status", status=403, path="chaosd-history", count=99)
+    scene.fault(do="status", status=500, path="chaosd-history", count=99)
     untested = [
         Candidate(name, WorkloadKey.parse(name)) for name in (f"{WEB}-{n}" for n in range(9))
     ]

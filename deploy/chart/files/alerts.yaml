@@ -208,7 +208,7 @@ groups:
       # No kill in ten times the expected interval. With a mean-time schedule, that happens by chance
       # once in 22,000 times. Policies that kill rarely need the ranges longer than a day.
       # The last part has the value 0. Attempts then end before they count candidates: the file
-      # differs from its ConfigMap, or chaosd can't read that or something else that it needs.
+      # differs from its ConfigMap, chaosd can't read something that it needs, or can't write its history.
       - alert: ChaosdSilent
         expr: |
           (
@@ -246,7 +246,7 @@ groups:
               0 * max by (cluster, namespace, job, policy) (chaosd_dry_run)
               and on (cluster, namespace, job)
                 (
-                  chaosd_can_kill{reason=~"configurationChanged|forbidden|unreadable"}
+                  chaosd_can_kill{reason=~"configurationChanged|forbidden|unreadable|historyUnwritable"}
                   and ignoring (reason) chaosd_leader == 1
                 )
             )
@@ -260,7 +260,7 @@ groups:
           description: 'Policy {{ $labels.policy }} {{ if $value }}is active and should have killed about {{
             $value | printf "%.0f" }} times by now, but has not killed once.{{ else }}has been unable to
             run for 15 minutes: chaosd''s configuration differs from its ConfigMap, or chaosd lacks a
-            permission or can''t read something. `chaosd status` says which.{{ end }}'
+            permission or can''t read or write something. `chaosd status` says which.{{ end }}'
           runbook_url: docs/runbooks/ChaosdSilent.md
 
       # Attempts find no candidate, or a mean-time schedule has no workload to plan for. A workload
