@@ -718,15 +718,31 @@ class Code(OpenEnum):
             ),
         },
     )
+    GROUP_WORKER = ReasonFacts(
+        code="groupWorker",
+        predicate="has only the workers of a LeaderWorkerSet",
+        step="test the set's leaders instead, whose workload has the name of the set",
+        try_step=ANOTHER_DEPLOYMENT,
+        permanent=Spared.UNSUITED,
+        meanings={
+            Table.WORKLOAD: (
+                "It runs the workers of a"
+                " [LeaderWorkerSet](pods.md#workloads-that-share-a-controller)."
+            ),
+        },
+    )
     CRITICAL_PRIORITY = ReasonFacts(
         code="criticalPriority",
         predicate="has a critical priority class",
-        step=_ANOTHER_TARGET,
+        step="to evict its pods, put the opt-in label on the workload itself, and name its"
+        " namespace in the policy's select.namespaces",
         try_step=ANOTHER_DEPLOYMENT,
         permanent=Spared.PROTECTED,
         meanings={
             Table.WORKLOAD: (
-                "The priority class is `system-cluster-critical` or `system-node-critical`."
+                "The priority class is `system-cluster-critical` or `system-node-critical`. `evict`"
+                " ignores that if the workload has its own opt-in label, and `select.namespaces`"
+                " names its namespace in full."
             ),
         },
     )
@@ -1170,7 +1186,8 @@ class Code(OpenEnum):
         permanent=Spared.PROTECTED,
         meanings={
             Table.WORKLOAD: (
-                "The pod or its template has `karpenter.sh/do-not-disrupt`,"
+                "The pod or its template has `karpenter.sh/do-not-disrupt` (until a duration in it"
+                " has run out),"
                 " `descheduler.alpha.kubernetes.io/prefer-no-eviction` or"
                 ' `cluster-autoscaler.kubernetes.io/safe-to-evict: "false"`.'
             ),
@@ -1216,7 +1233,8 @@ class Code(OpenEnum):
                 " gVisor or on Fargate."
             ),
             Table.NODE: (
-                "No helper is configured, or"
+                "The last reboot failed, no helper is configured, or"
+                ""
                 " [none could reboot it](platforms.md#what-chaosd-refuses)."
             ),
         },

@@ -39,6 +39,7 @@ _TAINTS = "/spec/taints"
 _ANNOTATIONS = "/metadata/annotations"
 
 _FEW_SLICES = 10
+_MAX_WAITING_PODS = 200
 _SELECTABLE_NAME = re.compile(r"[-.a-z0-9]+")
 """Every workload's name is like this, and needs no escapes in a field selector."""
 
@@ -257,6 +258,12 @@ class ClusterClient:
 
     def pods_on(self, node: str) -> Iterator[Sequence[PlacedPod]]:
         return self._api.pages(resources.PODS, None, PlacedPod, fields=f"spec.nodeName={node}")
+
+    def waiting_pods(self, most: int = _MAX_WAITING_PODS) -> Sequence[PlacedPod]:
+        """List pods that have no node yet. Only the first ``most`` are read."""
+        fields = "spec.nodeName=,status.phase=Pending"
+        pages = self._api.pages(resources.PODS, None, PlacedPod, fields=fields, limit=most)
+        return list(islice(chain.from_iterable(pages), most))
 
     def pods_at(self, address: str) -> PodPages:
         """List the pods whose first address this is. The server can't select by a second one."""

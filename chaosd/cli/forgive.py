@@ -19,6 +19,7 @@ from chaosd.history.answer import KnownKills, newest_kills
 from chaosd.history.related import read_related
 from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.ledger.failed_reboots import find_failed_reboot
 from chaosd.ledger.ledger import UNKNOWN, Ledger
 from chaosd.ledger.node_rules import forgive_everywhere
 from chaosd.ledger.refusing_hosts import hosts_to_leave_alone, without_hosts
@@ -146,6 +147,8 @@ def _describe_forgiving(session: Session, workload: str) -> str | None:
     unspared = f"chaosd no longer spares {workload} from what it didn't survive"
     if workload in ledger.broken:
         return unspared
+    if (failed := find_failed_reboot(ledger)) and failed.workload == workload:
+        return "chaosd may drain nodes for reboots again"
     try:
         stored = summarize_for_sparing(_read_kills(session, ledger, workload).kills, session.zone)
     except CallFailed as error:

@@ -8,8 +8,8 @@ from msgspec import field
 from chaosd.k8s.drain_mark import DRAIN_MARK, DrainMark
 from chaosd.k8s.meta import Condition, Object, Record, find_condition, unique_addresses
 from chaosd.k8s.pods import Taint
-from chaosd.k8s.quantity import Quantities, Resources, amount
-from chaosd.k8s.scheduling import NodeIndex
+from chaosd.k8s.quantity import Resources, amount
+from chaosd.k8s.scheduling import CORDON, NodeIndex
 
 DRAIN_TAINT = "chaosd.io/drain"
 STATUS_DRAIN_TAINT = "status-taint.cluster-autoscaler.kubernetes.io/chaosd-drain"
@@ -47,7 +47,7 @@ class NodeInfo(Record, frozen=True):
 class NodeStatus(Record, frozen=True):
     addresses: tuple[dict[str, str], ...] | None = None
     conditions: tuple[Condition, ...] | None = None
-    allocatable: Quantities | None = None
+    allocatable: dict[str, str] | None = None
     node_info: NodeInfo = NodeInfo()
 
 
@@ -74,10 +74,12 @@ class Node(Object, frozen=True):
     @property
     def allocatable(self) -> Resources:
         """The resources that are available to pods."""
-        quantities = self.status.allocatable or Quantities()
-        return Resources(
-            amount(quantities.cpu, 1000), amount(quantities.memory), amount(quantities.pods)
-        )
+        return Resources(self.offers("cpu"), self.offers("memory"), self.offers("pods"))
+
+    def offers(self, resource: str) -> int:
+        """How much of a resource, such as ``nvidia.com/gpu``, pods can have. CPU in thousandths."""
+        quantity = (self.status.allocatable or {}).get(resource, "")
+        return amount(quantity, 1000 if resource == "cpu" else 1)
 
     @property
     def boot_id(self) -> str:
@@ -140,8 +142,9 @@ class Node(Object, frozen=True):
 
 
 def index_nodes(nodes: Iterable[Node]) -> NodeIndex:
-    """Index nodes by their labels and taints."""
+    """Index nodes by their labels and taints. A cordon counts as a taint."""
     index = NodeIndex()
     for node in nodes:
-        index.add_node(node.name, node.labels, node.taints)
+        cordon = (CORDON,) if node.spec.unschedulable else ()
+        index.add_node(node.name, node.labels, (*node.taints, *cordon))
     return index

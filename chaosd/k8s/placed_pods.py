@@ -1,18 +1,20 @@
 """A pod with all that ties it to a node, or keeps it off others.
 
-Only the list of one node's pods has these fields. Other lists leave them out, to save memory.
+Only the lists of one node's pods and of waiting pods have these fields.
+Other lists leave them out, to save memory.
 """
 
+from collections import Counter
 from typing import Any, override
 
 from chaosd.k8s.meta import find_condition
+from chaosd.k8s.needs import SizedSpec, count_needs
 from chaosd.k8s.pods import (
     REQUIRED,
     Affinity,
     Container,
     ContainerStatus,
     Pod,
-    PodSpec,
     PodStatus,
     ResourceNeeds,
     requested,
@@ -25,9 +27,11 @@ class PlacedAffinity(Affinity, frozen=True):
     pod_anti_affinity: dict[str, Any] | None = None
 
 
-class PlacedSpec(PodSpec, frozen=True):
+class PlacedSpec(SizedSpec, frozen=True):
     affinity: PlacedAffinity | None = None
     topology_spread_constraints: tuple[dict[str, Any], ...] | None = None
+    priority: int = 0
+    preemption_policy: str = ""
 
 
 class PlacedContainerStatus(ContainerStatus, frozen=True):
@@ -44,11 +48,17 @@ class PlacedStatus(PodStatus, frozen=True):
     init_container_statuses: tuple[PlacedContainerStatus, ...] | None = None
     allocated_resources: Quantities | None = None
     resources: ResourceNeeds | None = None
+    nominated_node_name: str = ""
 
 
 class PlacedPod(Pod, frozen=True):
     spec: PlacedSpec = PlacedSpec()
     status: PlacedStatus = PlacedStatus()
+
+    @property
+    def needs(self) -> Counter[str]:
+        """All that it takes from its node, by the name of each resource."""
+        return count_needs(self.spec, self.requests)
 
     @property
     def topology_rules(self) -> TopologyRules:

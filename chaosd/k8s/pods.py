@@ -255,6 +255,7 @@ class PodStatus(Record, frozen=True):
     init_container_statuses: tuple[ContainerStatus, ...] | None = None
     reason: str = ""
     message: str = ""
+    start_time: datetime | None = None
 
 
 class Pod(Object, frozen=True):
@@ -278,8 +279,16 @@ class Pod(Object, frozen=True):
 
     @property
     def ready(self) -> bool:
-        """Whether its Ready condition is True. Unknown counts as not Ready."""
-        return find_condition(self.status.conditions, "Ready").status == "True"
+        """Whether its Ready condition is True. Unknown counts as not Ready, and so does sealed."""
+        return find_condition(self.status.conditions, "Ready").status == "True" and not self.sealed
+
+    @property
+    def sealed(self) -> bool:
+        """Whether Vault or OpenBao has labelled it sealed. Many readiness probes accept that.
+
+        https://developer.hashicorp.com/vault/docs/configuration/service-registration/kubernetes
+        """
+        return "true" in (self.labels.get("vault-sealed"), self.labels.get("openbao-sealed"))
 
     @property
     def ready_since(self) -> datetime | None:

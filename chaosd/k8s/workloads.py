@@ -21,6 +21,7 @@ from chaosd.reasons import Reasons
 
 FAILED = frozenset({"Failed", "FailureTarget"})
 """The conditions of a Job that has failed for good."""
+LEADER_WORKER_SET_LABEL = "leaderworkerset.sigs.k8s.io/name"
 _ENDED = FAILED | {"Complete", "SuccessCriteriaMet"}
 _FIRST_BACKOFF_SECONDS = 10
 _MAX_BACKOFF_SECONDS = 600
@@ -88,6 +89,7 @@ class WorkloadSpec(Record, frozen=True):
     replicas: int | None = None
     min_ready_seconds: int = 0
     strategy: Strategy = Strategy()
+    update_strategy: Strategy = Strategy()
     # Jobs
     parallelism: int | None = None
     completions: int | None = None
@@ -99,6 +101,11 @@ class WorkloadSpec(Record, frozen=True):
     pod_replacement_policy: str = ""
     # CronJobs
     job_template: JobTemplate | None = None
+
+    @property
+    def is_recreate(self) -> bool:
+        """Whether a rollout stops all its pods at once. A StatefulSet has ``updateStrategy``."""
+        return self.strategy.is_recreate or self.update_strategy.is_recreate
 
 
 class JobTemplate(Record, frozen=True):
@@ -211,6 +218,12 @@ class Workload(Object, frozen=True):
     def is_single_on_purpose(self) -> bool:
         """Whether it wants one pod, and not even a rollout runs a second."""
         return self.desired == 1 and self.spec.strategy.is_recreate
+
+    @property
+    def has_group_workers(self) -> bool:
+        """Whether it runs the workers of a LeaderWorkerSet's group. Their leader's pod owns it."""
+        is_in_set = LEADER_WORKER_SET_LABEL in self.labels
+        return is_in_set and (owner := self.owner) is not None and owner.kind == "Pod"
 
     @property
     def ended(self) -> Condition | None:

@@ -50,6 +50,8 @@ KEEP = timedelta(hours=25)
 """How long outcomes are kept. Limits look back 24 hours."""
 NOT_SENT = "not sent: "
 """A marker of the format, so its words can't change: see :data:`VERSION`."""
+NOT_STARTED = "the helper pod could not start: "
+"""Begins a step's ``detail``. A marker of the format, like :data:`NOT_SENT`."""
 ABRIDGED = "the ledger was full, so only the history has the details"
 """A marker of the format, like :data:`NOT_SENT`."""
 CHECKING_BALANCER = "it has recovered, and its load balancer is still being checked"
@@ -107,7 +109,8 @@ class Victim(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The container of a pod, if the action is aimed at one."""
     identity: str = ""
     """What else must be unchanged: the container's ID, the node's boot ID, or the instance's
-    provider ID. For a taint, its key if that isn't ``chaosd.io/drain``."""
+    provider ID. For a taint, its key if that isn't ``chaosd.io/drain``. For a workload that a
+    plug-in changes, the names of those fields."""
 
     @property
     def path(self) -> str:

@@ -77,6 +77,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.ledger.action_state import Freeze, Thaw
+from chaosd.ledger.failed_reboots import find_lasting_failure
 from chaosd.ledger.failing_checks import without_failure
 from chaosd.ledger.last_kills import Needs, prune_last_kills
 from chaosd.ledger.ledger import (
@@ -653,7 +654,8 @@ def note_history_error(ledger: Ledger, error: str | None, now: datetime) -> Ledg
 def prune(ledger: Ledger, now: datetime, keep: timedelta, needs: Needs | None = None) -> Ledger:
     """Forget what is no longer needed.
 
-    - outcomes after 25 hours, unless the history can't be written
+    - outcomes after 25 hours, except a reboot that still stops others, and unless the history
+      can't be written
     - last kills after ``keep``, and sooner if they are many and ``needs`` says that it is safe
     - requests an hour after they expired
     - halts and pauses once they have ended
@@ -664,10 +666,11 @@ def prune(ledger: Ledger, now: datetime, keep: timedelta, needs: Needs | None = 
     resumed = ledger.resumed
     forgiven_since = (now - _FORGIVEN_KEPT).timestamp()
     first_day = (now - _DAYS_KEPT).date()
+    failed_reboot = find_lasting_failure(ledger)
     outcomes = {
         key: intent if intent.closed_at and now - intent.closed_at < REPORTED else _compact(intent)
         for key, intent in ledger.outcomes.items()
-        if (intent.closed_at or intent.reserved_at) > horizon
+        if (intent.closed_at or intent.reserved_at) > horizon or intent is failed_reboot
     }
     if ledger.history_failure:
         outcomes = ledger.outcomes

@@ -23,7 +23,7 @@ def with_rollout_cost(shown: Shown, workload: str, subjects: Iterable[Subject]) 
     each with its object as it was when the victim was drawn.
     """
     drawn = (subject.as_drawn.workload for subject in subjects if str(subject.workload) == workload)
-    if not any(manifest and manifest.spec.strategy.is_recreate for manifest in drawn):
+    if not any(manifest and manifest.spec.is_recreate for manifest in drawn):
         return shown
     weaknesses = list(shown.weaknesses)
     for index, weakness in enumerate(weaknesses):

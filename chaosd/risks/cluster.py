@@ -37,9 +37,6 @@ _OWNER_LABELS = ("app.kubernetes.io/part-of", "team", "owner")
 """Labels or annotations that usually name the owner. The first one that is set wins."""
 _MAX_LOCATIONS = 2
 KARPENTER = "Karpenter"
-DO_NOT_DISRUPT = "karpenter.sh/do-not-disrupt"
-"""An annotation by which Karpenter leaves a pod's node alone.
-https://karpenter.sh/docs/concepts/disruption/#pod-level-controls"""
 MANAGER_LABELS = {
     KARPENTER: "karpenter.sh/nodepool",
     "GKE": "cloud.google.com/gke-nodepool",

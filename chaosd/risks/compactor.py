@@ -79,6 +79,7 @@ class Compactor:
             selector=selector,
             template=Template(pod_meta, pod_spec),
             strategy=self._share(workload.spec.strategy),
+            update_strategy=self._share(workload.spec.update_strategy),
             job_template=None,
         )
         return structs.replace(self.metadata(workload), spec=spec)

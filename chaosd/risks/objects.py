@@ -62,6 +62,7 @@ class WorkloadSpec(Record, frozen=True):
     selector: dict[str, Any] | None = None
     template: Template = Template()
     strategy: Strategy = Strategy()
+    update_strategy: Strategy = Strategy()
     volume_claim_templates: tuple[Record, ...] | None = None
     workload_ref: WorkloadReference | None = None
     job_template: JobTemplate | None = None

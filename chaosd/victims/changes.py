@@ -100,10 +100,15 @@ class ChangedWorkloads(PodTarget):
             budgets = budgets_after_eviction(pod, budgets)
         if reasons:
             return Examined(tuple(dict.fromkeys(reasons)))
+        manifest = self._reads.manifest(key)
+        if manifest is None:
+            return Examined((Reason(Code.GONE, f"{key} is gone"),))
+        # The ledger keeps the names of the fields, since the owner can edit the annotation.
+        fields = _name_fields(self.change(manifest, policy))
         uid = workload.uid
         version = workload.metadata.resource_version
         name = str(key)
-        victim = Victim(key.namespace, key.name, uid, version, kind=key.kind)
+        victim = Victim(key.namespace, key.name, uid, version, kind=key.kind, identity=fields)
         return Examined(
             victim=victim,
             impact=Impact(pods=tuple(map(str, pods)), workloads=(name,), locks=(name,)),
@@ -133,6 +138,8 @@ class ChangedWorkloads(PodTarget):
         if workload is None or workload["metadata"]["uid"] != step.victim.uid:
             return Examined((Reason(Code.GONE, f"{key} is gone"),))
         changed = self.change(workload, scope.policy)
+        if _name_fields(changed) != step.victim.identity:
+            return Examined((Reason(Code.CHANGED, f"{key} has changed since it was chosen"),))
         before = {name: workload["spec"].get(name) for name in changed}
         mark = _Mark(intent.id, before, changed)
         victim = replace(step.victim, resource_version=workload["metadata"]["resourceVersion"])
@@ -191,9 +198,9 @@ class ChangedWorkloads(PodTarget):
             return Undone(done=False, detail=hold)
         before = mark.before if mark else {}
         changed = mark.after if mark else {}
-        revert = {
-            name: before[name] for name in changed if workload["spec"].get(name) == changed[name]
-        }
+        # An intent of an earlier release names no fields.
+        own = changed.keys() & (intent.victim.identity.split() or changed)
+        revert = {name: before[name] for name in own if workload["spec"].get(name) == changed[name]}
         try:
             self._reads.merge(key, _patch(workload, revert, **{STRUCK: None, FENCED: None}), None)
         except Conflict, NotFound:
@@ -206,6 +213,10 @@ class ChangedWorkloads(PodTarget):
 
 def _key(victim: Victim) -> WorkloadKey:
     return WorkloadKey(victim.namespace, victim.kind, victim.name)
+
+
+def _name_fields(changed: _Json) -> str:
+    return " ".join(sorted(changed))
 
 
 def _mark_of(workload: _Json) -> _Mark | None:

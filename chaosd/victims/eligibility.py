@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from chaosd import duration
 from chaosd.actions import facts_of_policy
+from chaosd.config.model import Action
 from chaosd.k8s.meta import SYSTEM_NAMESPACE, Texts, WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.selector import Requirement, Selector
@@ -101,11 +102,15 @@ class Filter:
         reasons += age_reasons(workload.metadata.creation_timestamp, self.now, self.select.min_age)
         reasons += tuple(unhealthy_reasons(workload, self.select.min_replicas, pods))
         if priority := template.spec.priority_class_name:
-            reasons += priority_reasons(priority)
+            reasons += self.priority_reasons(workload, priority)
         if annotations := template.metadata.annotations:
-            reasons += eviction_opt_outs("its pod template", annotations)
+            # A duration runs out for each pod by itself, so only the pods are judged by that.
+            reasons += eviction_opt_outs("its pod template", annotations, age=timedelta.max)
         if workload.kind == "Job":
             reasons += job_reasons(workload, evicted=not self._keeps_pod)
+        if workload.has_group_workers:
+            detail = "it runs a LeaderWorkerSet's workers, and is deleted when it loses a pod"
+            reasons += (Reason(Code.GROUP_WORKER, detail),)
         if self.facts.isolates:
             reasons += dependency_reasons(workload)
         if self._keeps_pod:
@@ -148,6 +153,20 @@ class Filter:
         reasons = annotation_reasons(self.policy, settings, namespace.rate)
         # A rate that is no duration is a veto already.
         return () if reasons and (namespace.errors or self.state_of(workload).errors) else reasons
+
+    def priority_reasons(self, workload: Workload, name: str) -> Reasons:
+        """A reason if this priority class is reserved for the cluster's own critical pods.
+
+        Their eviction is allowed if both the owner and the policy have singled the workload out.
+        https://kubernetes.io/docs/tasks/administer-cluster/guaranteed-scheduling-critical-addon-pods/
+        """
+        if not (name.startswith("system-") and name.endswith("-critical")):
+            return ()
+        has_own_label = _labels_of(workload).get(self.opt_in.label) == self.opt_in.value
+        is_named = workload.namespace in self.select.namespaces
+        if has_own_label and is_named and self.policy.action is Action.EVICT:
+            return ()
+        return (Reason(Code.CRITICAL_PRIORITY, f"its priority class is {name}"),)
 
     def opted_in(self, pods: Iterable[Pod]) -> bool:
         """Whether one of these pods has the opt-in label itself."""
@@ -262,17 +281,6 @@ def age_reasons(created: datetime, now: datetime, min_age: timedelta) -> Reasons
     return (Reason(Code.TOO_YOUNG, detail),)
 
 
-def priority_reasons(name: str) -> Reasons:
-    """A reason if this priority class is reserved for the cluster's own critical pods.
-
-    Source:
-    https://kubernetes.io/docs/tasks/administer-cluster/guaranteed-scheduling-critical-addon-pods/
-    """
-    if name.startswith("system-") and name.endswith("-critical"):
-        return (Reason(Code.CRITICAL_PRIORITY, f"its priority class is {name}"),)
-    return ()
-
-
 def etcd_signs(pod: Pod) -> tuple[str, ...]:
     """Every sign by which ``pod`` looks like an etcd member; none when it does not.
 
@@ -320,7 +328,11 @@ def unhealthy_reasons(
         # Finished ones count for nothing: they stay behind for people to read their logs.
         running = [pod for pod in pods if not pod.finished]
         terminating = [pod.name for pod in running if pod.deleting]
-        unready = [pod.name for pod in running if not (pod.deleting or pod.ready)]
+        unready = [
+            f"{pod.name} (sealed)" if pod.sealed else pod.name
+            for pod in running
+            if not (pod.deleting or pod.ready)
+        ]
         staying = len(running) - len(terminating)
         counts = replace(counts, replicas=staying, ready=staying - len(unready))
     desired = counts.desired

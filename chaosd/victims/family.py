@@ -2,7 +2,7 @@
 
 A *family* is the workloads of one kind that have the same controller and a first container of the
 same name, such as an operator's StatefulSets for each zone or shard, but not its backup server. A
-LeaderWorkerSet controls only the StatefulSet of its leaders, and each leader's pod that of its
+LeaderWorkerSet controls only the workload of its leaders, and each leader's pod that of its
 workers, so those are found by their label. Each member has its own opt-in, results and history.
 """
 
@@ -12,14 +12,12 @@ from typing import NamedTuple
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.history.revision import FullTemplateSpec
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.k8s.workloads import Workload
+from chaosd.k8s.workloads import LEADER_WORKER_SET_LABEL, Workload
 from chaosd.reasons import Code, Reason, Reasons
-from chaosd.text import several
 from chaosd.victims.eligibility import unhealthy_reasons
 
 _KINDS = ("Deployment", "StatefulSet", "DaemonSet")
 _LEADER_WORKER_SET = "LeaderWorkerSet"
-_SET_LABEL = "leaderworkerset.sigs.k8s.io/name"
 
 
 class Family(NamedTuple):
@@ -33,22 +31,14 @@ class Family(NamedTuple):
         """The keys of the relatives."""
         return tuple(str(relative.key) for relative in self.relatives)
 
-    def reasons(self, min_groups: int) -> Reasons:
-        """A reason if a relative isn't healthy, or a LeaderWorkerSet has too few groups.
-
-        A group serves only with all its pods, so the groups are the set's replicas.
-        """
+    def reasons(self) -> Reasons:
+        """A reason if a relative isn't healthy."""
         whole = f"{self.controller.kind} {self.controller.name}"
         for relative in self.relatives:
             problem = next(unhealthy_reasons(relative), None) if relative.desired else None
             if problem:
                 detail = f"{relative.name}, another part of {whole}: {problem.detail}"
                 return (Reason(Code.NOT_ALL_READY, detail),)
-        leaders = (each for each in self.relatives if each.name == self.controller.name)
-        groups = next((each.desired for each in leaders), None)
-        if self.controller.kind == _LEADER_WORKER_SET and groups and groups < min_groups:
-            detail = f"{whole} has {several(groups, 'group')}, and minReplicas is {min_groups}"
-            return (Reason(Code.TOO_FEW_REPLICAS, detail),)
         return ()
 
 
@@ -56,7 +46,7 @@ class _Ties(NamedTuple):
     """What the members of a family have in common."""
 
     controller: WorkloadKey
-    kind: str
+    kinds: tuple[str, ...]
     container: str | None
 
 
@@ -64,9 +54,11 @@ def _ties_of(workload: Workload) -> _Ties | None:
     owner, kind = workload.owner, workload.key.kind
     if owner is None or kind not in _KINDS:
         return None
-    if owner.kind in ("Pod", _LEADER_WORKER_SET) and (name := workload.labels.get(_SET_LABEL)):
-        return _Ties(WorkloadKey(workload.namespace, _LEADER_WORKER_SET, name), kind, None)
-    return _Ties(owner.key(workload.namespace), kind, first_container(workload))
+    name = workload.labels.get(LEADER_WORKER_SET_LABEL)
+    if owner.kind in ("Pod", _LEADER_WORKER_SET) and name:
+        controller = WorkloadKey(workload.namespace, _LEADER_WORKER_SET, name)
+        return _Ties(controller, ("Deployment", "StatefulSet"), None)
+    return _Ties(owner.key(workload.namespace), (kind,), first_container(workload))
 
 
 def first_container(workload: Workload) -> str | None:
@@ -83,7 +75,8 @@ def read_families(reads: ClusterClient, workloads: Iterable[Workload]) -> dict[W
     """
     ties_by_key = {each.key: ties for each in workloads if (ties := _ties_of(each))}
     members: dict[_Ties, dict[WorkloadKey, Workload]] = {ties: {} for ties in ties_by_key.values()}
-    for kind, namespace in dict.fromkeys((key.kind, key.namespace) for key in ties_by_key):
+    lists = ((kind, ties.controller.namespace) for ties in members for kind in ties.kinds)
+    for kind, namespace in dict.fromkeys(lists):
         for page in reads.workloads(kind, namespace, "", with_setup=True):
             for workload in page:
                 if (ties := _ties_of(workload)) and ties in members:

@@ -39,7 +39,7 @@ from chaosd.config.model import Configuration, Helper, TargetKind
 from chaosd.k8s.mesh import OPT_OUT_ANNOTATIONS, OPT_OUT_LABELS
 from chaosd.k8s.meta import NODE
 from chaosd.k8s.pods import HELPER_LABEL, INTENT_LABEL, Phase, Pod, Terminated
-from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
+from chaosd.ledger.ledger import NOT_STARTED, Intent, Step, StepAction, StepState
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped
 from chaosd.victims.helper_reach import REQUESTED_MEBIBYTES, REQUESTED_MILLICORES
@@ -235,11 +235,12 @@ def fence(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> St
         fenced = Struck(StepState.FAILED, rejected)
     else:
         fenced = _judge_by_helper(pod, step, late, victim.ready)
+    has_no_report = pod is None or (_has_ended_unstarted(pod) and not rejected)
     if called_off and fenced.state is StepState.FAILED:
         fenced = Struck(StepState.REFUSED, f"its helper was stopped: {called_off}")
     elif called_off and fenced.state is StepState.UNCLEAR:
         fenced = Struck(fenced.state, f"its helper was stopped: {called_off}; {fenced.detail}")
-    elif pod is None and late and not victim.change and fenced.state is not StepState.KILLED:
+    elif has_no_report and late and not victim.change and fenced.state is not StepState.KILLED:
         fenced = with_start_failure(reads, intent.helper.namespace, intent, fenced)
     if pod is not None and (fenced.state or late):
         went_down = bool(victim.change) or fenced.state is StepState.KILLED
@@ -250,6 +251,11 @@ def fence(reads: ClusterClient, intent: Intent, step: Step, now: datetime) -> St
     if is_static and victim.gone and fenced.state is StepState.UNCLEAR and not late:
         return Struck(None)
     return fenced
+
+
+def _has_ended_unstarted(pod: Pod) -> bool:
+    """Whether its deadline or its deletion ended a helper pod before it had a container."""
+    return pod.finished and not any(status.container_id for status in pod.statuses)
 
 
 def _remove(reads: ClusterClient, pod: Pod, *, was_reset: bool) -> None:
@@ -306,7 +312,7 @@ def rejection(pod: Pod) -> str | None:
     status = pod.status
     ended = termination(pod)
     if ended is not None and ended.reason == "StartError":
-        return f"the helper pod could not start: {clipped(ended.message, _MAX_MESSAGE_LENGTH)}"
+        return NOT_STARTED + clipped(ended.message, _MAX_MESSAGE_LENGTH)
     if status.phase != Phase.FAILED or status.reason in ("", "DeadlineExceeded"):
         return None
     if ended or any(container.container_id for container in status.container_statuses or ()):
@@ -347,12 +353,12 @@ def _judge_process_kill(pod: Pod | None, node: _VictimState, *, late: bool) -> S
 def with_start_failure(
     reads: ClusterClient, namespace: str, intent: Intent, fenced: Struck
 ) -> Struck:
-    """Add why a helper pod that is gone never started, such as an image that can't be pulled."""
+    """Add why a helper pod never started, such as an image that can't be pulled."""
     with suppress(CallFailed):
         if events := reads.start_failures(namespace, helper_name(intent.id)):
             # The cause is in the longest: the others only say "Error: ImagePullBackOff".
             cause = clipped(max((event.message for event in events), key=len), _MAX_MESSAGE_LENGTH)
-            return Struck(fenced.state, f"the helper pod could not start: {cause}")
+            return Struck(fenced.state, NOT_STARTED + cause)
     return fenced
 
 

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from chaosd import duration
 from chaosd.config.model import OptIn
+from chaosd.k8s.karpenter import DO_NOT_DISRUPT, FOREVER, parse_protection
 from chaosd.k8s.meta import Object, Texts
 from chaosd.k8s.owner_errors import OwnerError, errors_of, find_errors, is_plain, label_typos
 from chaosd.k8s.owner_keys import (
@@ -35,7 +36,7 @@ from chaosd.victims.target import Scope
 
 _MAX_ERRORS = 3
 _MAY_EVICT: dict[str, str | None] = {
-    "karpenter.sh/do-not-disrupt": "false",
+    DO_NOT_DISRUPT: "false",
     "cluster-autoscaler.kubernetes.io/safe-to-evict": "true",
     "descheduler.alpha.kubernetes.io/prefer-no-eviction": None,
 }
@@ -304,16 +305,26 @@ def is_vetoed_by_other_value(reasons: Reasons) -> bool:
     return bool(all_vetoes) and all(isinstance(veto, OtherValueVeto) for veto in all_vetoes)
 
 
-def eviction_opt_outs(subject: str, annotations: Texts) -> Reasons:
+def pod_opt_outs(pod: Pod, now: datetime | None) -> Reasons:
+    """The :func:`eviction_opt_outs` of a pod. Without ``now``, none has run out."""
+    started = pod.status.start_time
+    age = now - started if now and started else timedelta(0)
+    return eviction_opt_outs("the pod", pod.annotations, age)
+
+
+def eviction_opt_outs(subject: str, annotations: Texts, age: timedelta = timedelta(0)) -> Reasons:
     """Honor the annotations by which a pod or a node asks other programs to leave it alone.
 
-    Besides ``true``, Karpenter accepts durations, so any unknown value counts as an opt-out. The
+    A duration for Karpenter runs out at that ``age``. Any unknown value counts as an opt-out. The
     descheduler reads no value, not even ``false`` (``HaveNoEvictionAnnotation`` in its source).
     Sources: https://karpenter.sh/preview/reference/annotations/ and
     https://github.com/kubernetes/autoscaler/blob/master/cluster-autoscaler/FAQ.md
     """
     if not annotations or _MAY_EVICT.keys().isdisjoint(annotations):
         return ()
+    protection = parse_protection(annotations.get(DO_NOT_DISRUPT, "")) or FOREVER
+    if protection != FOREVER and age >= protection:
+        annotations = {**annotations, DO_NOT_DISRUPT: "false"}
     return tuple(
         Reason(
             Code.DO_NOT_DISRUPT, f"{subject} says {name}: {clipped(annotations[name]) or repr('')}"

@@ -17,6 +17,7 @@ from chaosd.k8s.nodes import Node
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.action_state import CutAim, Freeze, Group, Role
 from chaosd.ledger.broken import BrokenPods
+from chaosd.ledger.failed_reboots import find_failed_reboot
 from chaosd.ledger.ledger import (
     UNKNOWN,
     Intent,
@@ -192,12 +193,18 @@ class Scope(Struct, frozen=True):
     screen: Callable[[Examined], Examined] | None = None
     """For ``examine`` of a partial drain: adds what cooldowns, locks, known failures and witnesses
     say against the eviction of one pod. Without it, each of those spares the whole node."""
+    failed_reboot: Intent | None = None
+    """The last reboot, if it failed and wasn't forgiven."""
 
     def with_ledger(self, ledger: Ledger, own_id: str = "") -> Scope:
         """Add what the ledger's kills have taken down. ``own_id`` is the intent that asks."""
         others = tuple(intent for intent in ledger.intents.values() if intent.id != own_id)
         return replace(
-            self, struck=ledger.victim_nodes(), other_intents=others, broken=ledger.broken
+            self,
+            struck=ledger.victim_nodes(),
+            other_intents=others,
+            broken=ledger.broken,
+            failed_reboot=find_failed_reboot(ledger),
         )
 
 

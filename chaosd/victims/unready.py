@@ -38,6 +38,8 @@ def find_pod_rejection(workload: Workload, events: Iterable[Event], since: datet
 
 def explain_unready_pod(pod: Pod) -> str:
     """Why a pod isn't Ready, by the scheduler, its containers or its gates; empty if unknown."""
+    if pod.sealed:
+        return f"{pod.name} is sealed: unseal it"
     status = pod.status
     containers = (*(status.init_container_statuses or ()), *(status.container_statuses or ()))
     why = _scheduling_trouble(pod) or next(filter(None, map(_container_trouble, containers)), "")

@@ -145,6 +145,14 @@ def test_a_patch_says_what_its_rollout_costs(image: str, cost: str) -> None:
     assert cost in finding.check
 
 
+def test_a_patch_for_a_stateful_set_with_recreate_warns_too() -> None:
+    manifests = changed("single-on-purpose", {"image": "bitnami/nginx:1"})
+    workload = next(it for it in manifests if it["kind"] == "Deployment")
+    workload["kind"] = "StatefulSet"
+    workload["spec"] |= {"replicas": 2, "updateStrategy": workload["spec"].pop("strategy")}
+    assert "stops all its pods at once" in find("image-gone", manifests).check
+
+
 @pytest.mark.parametrize("check", ["connections", "requests"])
 def test_explain_asks_a_worker_for_a_witness_and_for_no_probe(check: str) -> None:
     kills = policy(select=Select(min_age=timedelta(0)), service_check=check)

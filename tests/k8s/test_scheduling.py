@@ -9,15 +9,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from chaosd.k8s.nodes import Node
-from chaosd.k8s.pods import REQUIRED, Pod, PodSpec
+from chaosd.k8s.placed_pods import PlacedPod
+from chaosd.k8s.pods import REQUIRED, PodSpec
 from chaosd.k8s.scheduling import NodeIndex, numbers_in
-from chaosd.reasons import Code
+from chaosd.reasons import Code, Reason
 from chaosd.risks.cluster import Cluster, NodeSummary
 from chaosd.risks.pod_template import TemplateSpec
 from chaosd.risks.zones import objects
 from chaosd.risks.zones.demands import demands_of
 from chaosd.risks.zones.nodes import Nodes
-from chaosd.victims.node.capacity import capacity_reasons
+from chaosd.victims.node.capacity import Room
 from tests.support.tables import named_rows
 
 type Json = dict[str, Any]
@@ -50,9 +51,9 @@ def pod(spec: Json) -> Json:
 
 
 def drain_codes(spec: Json, others: list[Json]) -> list[Code]:
-    pods = [msgspec.convert(pod(spec), Pod)]
-    reasons = capacity_reasons(pods, msgspec.convert(others, list[Node]), lambda _: ())
-    return [reason.code for reason in reasons]
+    room = Room(msgspec.convert(others, list[Node]), lambda _: ())
+    destination = room.find(msgspec.convert(pod(spec), PlacedPod))
+    return [destination.code] if isinstance(destination, Reason) else []
 
 
 def count_for_risks(spec: Json, nodes: list[Json]) -> int:

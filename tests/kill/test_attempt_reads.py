@@ -74,7 +74,7 @@ def test_a_large_workload_that_can_spare_no_pod_costs_few_reads() -> None:
     process = scene.leader()
     scene.asked()
     assert Code.DISRUPTION_BUDGET in codes(process.attempt())
-    assert len(scene.asked()) < 30
+    assert len(scene.asked()) < 35
 
 
 def test_the_history_is_not_read_again_for_the_next_attempt() -> None:
@@ -111,6 +111,8 @@ def test_a_slot_that_names_its_workload_reads_only_that_workload() -> None:
     assert asked["alone"] == asked["in a crowd"]
     assert sum(HISTORY not in item for item in asked["alone"]) <= 20
     lists = [item for item in asked["alone"] if "limit=" in item]
+    # Only the pods without a node are listed in all namespaces: they may wait for its room.
+    lists = [item for item in lists if "spec.nodeName%3D%2C" not in item]
     assert all("/namespaces/shop/" in item for item in lists)
     pods_and_sets = [item for item in lists if "budgets" not in item]
     assert all("labelSelector=app%3Dweb" in item for item in pods_and_sets)

@@ -224,7 +224,7 @@ def pod(number: int = 1, /, **changes: Any) -> Pod:
 def node(**changes: Any) -> Node:
     changes = {"name": "n1", "labels": {"pool": "spot"}, "namespace": "", **changes}
     give = changes.pop("allocatable", None)
-    amounts = Quantities(f"{give.cpu}m", str(give.memory), str(give.pods)) if give else None
+    amounts = give and {"cpu": f"{give.cpu}m", "memory": str(give.memory), "pods": str(give.pods)}
     spec = NodeSpec(
         unschedulable=changes.pop("unschedulable", False),
         taints=changes.pop("taints", None),

@@ -48,12 +48,8 @@ def why_not(process, name):
     return str(process.attempt(policy=name).reasons)
 
 
-FAMILIES = pytest.mark.parametrize("fill", [leader_worker_set, shards])
-
-
-@FAMILIES
-def test_one_part_is_spared_until_the_others_cooldown_is_over(fill):
-    scene = Scene(configured(kills("a"), kills("b", cooldown=timedelta(minutes=2))), fill)
+def test_one_part_is_spared_until_the_others_cooldown_is_over():
+    scene = Scene(configured(kills("a"), kills("b", cooldown=timedelta(minutes=2))), shards)
     process = scene.leader()
     process.attempt(policy="a")
     scene.run(20)
@@ -71,14 +67,6 @@ def test_parts_of_different_controllers_are_killed_together():
     assert len(scene.victims()) == 2
 
 
-def test_a_group_that_is_being_made_again_still_holds_the_lock():
-    scene = Scene(configured(kills("a"), kills("b")), leader_worker_set)
-    process = scene.leader()
-    process.attempt(policy="a")
-    scene.cluster.remove("statefulsets.apps", "shop", "a")
-    assert "shop/LeaderWorkerSet/llm is held" in why_not(process, "b")
-
-
 @pytest.mark.parametrize(("replicas", "is_spared"), [(2, True), (0, False)])
 def test_a_part_that_is_down_spares_the_others_unless_it_wants_no_pods(replicas, is_spared):
     def fill(cluster):
@@ -91,11 +79,36 @@ def test_a_part_that_is_down_spares_the_others_unless_it_wants_no_pods(replicas,
 
 
 def test_the_only_group_is_spared():
-    scene = Scene(configured(kills("a")), lambda cluster: leader_worker_set(cluster, 1))
-    assert "has 1 group, and minReplicas is 2" in why_not(scene.leader(), "a")
+    scene = Scene(
+        configured(kills("a"), kills("llm")), lambda cluster: leader_worker_set(cluster, 1)
+    )
+    process = scene.leader()
+    process.attempt(policy="a")
+    process.attempt(policy="llm")
+    assert not scene.victims()
 
 
-@FAMILIES
+def test_of_a_leader_worker_set_only_leaders_are_killed():
+    scene = Scene(configured(kills("a"), kills("llm")), leader_worker_set)
+    process = scene.leader()
+    assert "groupWorker" in why_not(process, "a")
+    process.attempt(policy="llm")
+    assert len(scene.victims()) == 1
+
+
+def test_leaders_in_a_deployment_wait_for_their_workers():
+    def fill(cluster):
+        scenarios.deployment(cluster, "shop", "llm", 2, opt_in=True, labels=SET_LABEL)
+        owner = {"apiVersion": "example.com/v1", "kind": "LeaderWorkerSet", "name": "llm"}
+        with cluster.edit("deployments.apps", "shop", "llm") as item:
+            item["metadata"]["ownerReferences"] = [{**owner, "uid": "1", "controller": True}]
+        part(cluster, "a", "Pod", "llm-a", labels=SET_LABEL, never_ready=True)
+
+    scene = Scene(configured(kills("llm")), fill)
+    assert "a, another part of LeaderWorkerSet llm" in why_not(scene.leader(), "llm")
+
+
+@pytest.mark.parametrize("fill", [leader_worker_set, shards])
 def test_a_partial_drain_moves_one_pod_of_them_all(fill):
     scene = Scene(configured(drains_partly()), on_n1(fill))
     scene.leader().attempt(policy="nodes")

@@ -298,6 +298,15 @@ def edit_mark(scene: Scene, old: str, new: str) -> None:
         annotations["chaosd.io/struck"] = mark.replace(f'"replicas":{old}', f'"replicas":{new}')
 
 
+def test_a_field_that_the_owner_adds_to_the_mark_is_not_written() -> None:
+    scene = Scene(struck(), fill=on.web(3, opt_in=True))
+    installed(scene.leader()).attempt()
+    edit_mark(scene, "3", '3,"paused":true')
+    edit_mark(scene, "0", '0,"paused":null')
+    scene.run(400)
+    assert (spec(scene)["replicas"], spec(scene).get("paused")) == (3, None)
+
+
 def test_a_deeply_nested_value_in_the_mark_ends_the_action() -> None:
     """Python can decode it, and chaosd would send it back for ever."""
     scene = Scene(struck(), fill=on.web(3, opt_in=True))
@@ -403,8 +412,8 @@ def test_an_error_in_a_package_stops_nothing_else() -> None:
     """It is a reason, like an API server that doesn't answer."""
     scene = Scene(struck(), fill=on.web(3, opt_in=True))
     ended = installed(scene.leader(), Broken).attempt()
-    assert ended.result == "refused"
-    assert "plug-in error in Broken.recheck: KeyError: 'nothing'" in only(scene).detail
+    assert ended.result == "skipped"
+    assert "plug-in error in Broken.examine: KeyError: 'nothing'" in str(ended.reasons)
 
 
 class Forgetful(KIND):  # type: ignore[misc, valid-type]

@@ -59,6 +59,8 @@ def reads_others(request: str, own: WorkloadKey) -> bool:
     That is another workload by name, a list of workloads, or pods or ReplicaSets without a
     selector.
     """
+    if "spec.nodeName%3D%2C" in request:  # only pods without a node, which may wait for its room
+        return False
     path, _, query = request.partition(" ")[2].partition("?")
     parts = path.strip("/").split("/")
     if "namespaces" not in parts:

@@ -46,6 +46,7 @@ from chaosd.history.kinds import TAINT
 from chaosd.history.records import Kill
 from chaosd.k8s.admission import find_denier
 from chaosd.k8s.meta import SYSTEM_NAMESPACE, WorkloadKey
+from chaosd.ledger.ledger import NOT_STARTED
 from chaosd.ledger.witnessed import WitnessFault
 from chaosd.ledger.worker import SIGKILLED, Hang
 from chaosd.text import as_sentence, listed, several
@@ -132,7 +133,7 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
         return _FIND_EVICTOR
     if outcome is Outcome.PENDING:
         return WAIT
-    if kill.unclear and (step := step_after_denial(kill.why)):
+    if step := _step_after_obstacle(kill):
         return step
     # The drain got no further than the node's taint.
     if kill.action == TAINT:
@@ -154,6 +155,16 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
     if not outcome.has_passed:
         return "Next: repeat the test."
     return _step_after_pass(kill, assessment, workload)
+
+
+def _step_after_obstacle(kill: Kill) -> str | None:
+    """Give the step if the cluster kept chaosd from acting. Repeating the test wouldn't help."""
+    if kill.shortfall.startswith(f"reboot failed: {NOT_STARTED}"):
+        return (
+            "Next: correct helper.image. If it is right, let the nodes pull and start it, and run:"
+            f" chaosd forgive {kill.workload}. Until then, no node is drained for a reboot."
+        )
+    return step_after_denial(kill.why) if kill.unclear else None
 
 
 def _is_doubted(fix: Fix, assessment: Assessment) -> bool:

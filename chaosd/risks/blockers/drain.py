@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 from msgspec import Struct, field
 
+from chaosd.k8s.karpenter import DO_NOT_DISRUPT, FOREVER, parse_protection
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.k8s.pods import Phase, Pod, PodSpec, PodStatus
+from chaosd.k8s.pods import Phase, Pod, PodSpec
 from chaosd.k8s.scheduling import CORDON, are_tolerated
-from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT, FOREVER, parse_protection
 from chaosd.risks.blockers.record import Cause
 from chaosd.risks.cluster import HOSTNAME, KARPENTER, Cluster, SelectorIndex, workload_of
 from chaosd.risks.objects import Budget
@@ -32,15 +32,10 @@ class DrainedSpec(PodSpec, frozen=True):
     affinity: Affinity | None = None
 
 
-class DrainedStatus(PodStatus, frozen=True):
-    start_time: datetime | None = None
-
-
 class DrainedPod(Pod, frozen=True):
     """A pod with the fields that matter only to a drain."""
 
     spec: DrainedSpec = DrainedSpec()
-    status: DrainedStatus = DrainedStatus()
 
 
 class CoveredPods(Struct, eq=False):

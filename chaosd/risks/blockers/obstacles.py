@@ -5,10 +5,10 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
+from chaosd.k8s.karpenter import DO_NOT_DISRUPT
 from chaosd.k8s.meta import WorkloadKey, find_condition
 from chaosd.risks.advice import format_span
 from chaosd.risks.blockers.drain import CoveredPods, HeldPods, Obstacle, Survey
-from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT
 from chaosd.risks.blockers.record import Cause, Drainer
 from chaosd.risks.cluster import KARPENTER
 from chaosd.risks.objects import Budget

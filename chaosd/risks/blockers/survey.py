@@ -12,13 +12,14 @@ from msgspec import structs
 from chaosd.api_client import resources
 from chaosd.api_client.api import Api
 from chaosd.api_client.resources import Resource
+from chaosd.k8s.karpenter import DO_NOT_DISRUPT
 from chaosd.k8s.meta import Object, Record, WorkloadKey
 from chaosd.k8s.nodes import Node
+from chaosd.k8s.pods import PodStatus
 from chaosd.k8s.selector import from_label_selector
 from chaosd.k8s.volumes import PersistentVolume
 from chaosd.risks.blockers.blockers import permanent_blockers
-from chaosd.risks.blockers.drain import CoveredPods, DrainedPod, DrainedStatus, Survey
-from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT
+from chaosd.risks.blockers.drain import CoveredPods, DrainedPod, Survey
 from chaosd.risks.blockers.record import Blocker, Cause
 from chaosd.risks.blockers.unblock import add_fixes, is_about_budgets
 from chaosd.risks.cluster import KARPENTER, Cluster, NodeSummary, manager_of
@@ -168,7 +169,7 @@ def _survey_by_namespace(reader: Reader, *, all_nodes: bool) -> Iterator[Survey]
 
 
 def _compact_pod(pod: DrainedPod, owner_keys: Sequence[str]) -> DrainedPod:
-    status = DrainedStatus(
+    status = PodStatus(
         phase=pod.status.phase,
         conditions=only_readiness(pod.status.conditions),
         start_time=pod.status.start_time,

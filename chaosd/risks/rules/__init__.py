@@ -164,7 +164,7 @@ def _note_restart(subject: Subject, advice: Advice) -> Advice:
     workload, spec = subject.workload, subject.spec
     if any(map(is_store, spec.containers or ())) and not (has_disks(workload) or node_data(spec)):
         note = "The patch replaces its pods, and no volume keeps their data."
-    elif workload.spec.strategy.type == "Recreate":
+    elif "Recreate" in (workload.spec.strategy.type, workload.spec.update_strategy.type):
         note = STOPS_ALL_PODS
     else:
         return advice

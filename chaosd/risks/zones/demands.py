@@ -5,16 +5,14 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from chaosd.k8s.meta import Object
+from chaosd.k8s.needs import count_needs
 from chaosd.k8s.pods import NodeTerms, Taint
-from chaosd.k8s.quantity import amount
 from chaosd.k8s.scheduling import are_tolerated, required_terms
 from chaosd.k8s.selector import Requirement, Selector, from_label_selector
 from chaosd.risks.zones import objects
 from chaosd.risks.zones.objects import HARD, HONOR, Pod, PodSpec, Toleration
 
 ANY_NAMESPACE = "*"
-HOST_PORT = "host port "
-"""Starts the name of a resource of which each node has one."""
 _UNREACHABLE = "node.kubernetes.io/unreachable"
 _EVICTS = Taint(_UNREACHABLE, effect="NoExecute")
 _REPELS = Taint(_UNREACHABLE, effect="NoSchedule")
@@ -73,18 +71,8 @@ class Demands(Struct, frozen=True):
 
 
 def needs_of(spec: PodSpec) -> Needs:
-    """Its requests and host ports. The request for a device, such as a GPU, equals its limit."""
-    requests = spec.requests
-    needs = {"memory": requests.memory, "cpu": requests.cpu, "pods": 1}
-    for container in spec.containers or ():
-        limits = container.resources.limits if container.resources else None
-        for resource, quantity in (limits or {}).items():
-            if "/" in resource or resource.startswith("hugepages-"):
-                needs[resource] = needs.get(resource, 0) + amount(quantity)
-        for port in container.ports or ():
-            if port.host_port:
-                needs[f"{HOST_PORT}{port.host_port}/{port.protocol}"] = 1
-    return tuple(need for need in needs.items() if need[1])
+    """Its requests, devices and host ports."""
+    return tuple(count_needs(spec, spec.requests).items())
 
 
 def has_too_many_terms(spec: PodSpec) -> bool:

@@ -229,7 +229,7 @@ def _workload_findings(
 def _list_patch_warnings(controller: Controller) -> Iterator[str]:
     if controller.managed_by is not None:
         yield f"{controller.managed_by} manages it, so change it there."
-    if controller.spec.strategy.is_recreate:
+    if controller.spec.strategy.is_recreate or controller.spec.update_strategy.is_recreate:
         yield STOPS_ALL_PODS
 
 

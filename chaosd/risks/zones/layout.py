@@ -12,6 +12,7 @@ import msgspec
 from msgspec import Struct, structs
 
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.needs import HOST_PORT
 from chaosd.k8s.scheduling import NodeSet
 from chaosd.k8s.selector import Selector
 from chaosd.risks.cluster import Cluster, SelectorIndex, workload_of
@@ -20,7 +21,6 @@ from chaosd.risks.traits import is_named_as_store
 from chaosd.risks.zones import objects
 from chaosd.risks.zones.demands import (
     ANY_NAMESPACE,
-    HOST_PORT,
     Demands,
     Needs,
     Term,

@@ -6,6 +6,7 @@ from msgspec import field
 
 from chaosd.k8s import pods
 from chaosd.k8s.meta import Object, Record
+from chaosd.k8s.needs import SizedSpec
 from chaosd.k8s.nodes import NodeSpec
 from chaosd.k8s.volumes import VolumeAffinity
 from chaosd.k8s.workloads import Strategy
@@ -49,22 +50,7 @@ class Affinity(pods.Affinity, frozen=True):
     pod_anti_affinity: PodAffinity = PodAffinity()
 
 
-class ContainerPort(pods.ContainerPort, frozen=True):
-    host_port: int = 0
-    protocol: str = "TCP"
-
-
-class ResourceNeeds(pods.ResourceNeeds, frozen=True):
-    limits: dict[str, str] | None = None
-
-
-class Container(pods.Container, frozen=True):
-    ports: tuple[ContainerPort, ...] | None = None
-    resources: ResourceNeeds | None = None
-
-
-class PodSpec(pods.PodSpec, frozen=True):
-    containers: tuple[Container, ...] | None = None
+class PodSpec(SizedSpec, frozen=True):
     tolerations: tuple[Toleration, ...] | None = None
     affinity: Affinity | None = None
     topology_spread_constraints: tuple[SpreadConstraint, ...] | None = None
@@ -119,6 +105,7 @@ class WorkloadSpec(Record, frozen=True, omit_defaults=True):
     selector: Verbatim | None = None
     template: Template = Template()
     strategy: Strategy = Strategy()
+    update_strategy: Strategy = Strategy()
 
 
 class Workload(Object, frozen=True):

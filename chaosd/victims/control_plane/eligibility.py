@@ -15,7 +15,7 @@ from chaosd.victims.eligibility import describe_mismatch, etcd_signs
 from chaosd.victims.etcd.health import ClusterHealth
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.node.eligibility import is_in_service
-from chaosd.victims.opt_in import eviction_opt_outs, label_state, vetoes
+from chaosd.victims.opt_in import eviction_opt_outs, label_state, pod_opt_outs, vetoes
 from chaosd.victims.target import Scope
 
 MAX_SILENCE = timedelta(seconds=15)
@@ -156,7 +156,7 @@ def instance_reasons(instance: Instance, scope: Scope) -> Iterator[Reason]:
         yield Reason(Code.NODE_NOT_SELECTED, mismatch)
     yield from vetoes(configuration.opt_in, "the pod", label_state(pod.labels, scope))
     yield from eviction_opt_outs("the node", node.annotations)
-    yield from eviction_opt_outs("the pod", pod.annotations)
+    yield from pod_opt_outs(pod, scope.now)
     if signs := etcd_signs(pod):
         yield Reason(Code.LOOKS_LIKE_ETCD, ", ".join(signs))
     if instance.container_id is None:

@@ -31,7 +31,7 @@ from chaosd.victims.etcd.health import MEMBER, Member, choose_next_leader, role_
 from chaosd.victims.etcd.placement import peer_port_on, pods_serving
 from chaosd.victims.helper_reach import room_reasons, unsupported_node_reasons
 from chaosd.victims.hit import Hit
-from chaosd.victims.opt_in import eviction_opt_outs, label_state, vetoes
+from chaosd.victims.opt_in import label_state, pod_opt_outs, vetoes
 from chaosd.victims.platforms import Feature, obstacle_on
 from chaosd.victims.pod.eviction import fence_step, read_consent_reasons, recheck_pod, send_step
 from chaosd.victims.target import (
@@ -171,7 +171,7 @@ class EtcdTarget(Target):
         return replace(crash, impact=replace(crash.impact, machines=(node.name,)))
 
     def _plan_pod_kill(self, scope: Scope, pod: Pod, node: Node | None) -> Examined:
-        reasons = [*eviction_opt_outs("the pod", pod.annotations)]
+        reasons = [*pod_opt_outs(pod, scope.now)]
         if node is None or not node.ready or node.deleting:
             reasons.append(Reason(Code.NODE_NOT_READY, f"the node of {pod} is not Ready"))
         examined = _plan_crash(scope, pod) if pod.mirror else self._plan_eviction(scope, pod)

@@ -24,7 +24,7 @@ from chaosd.text import listed
 from chaosd.victims.budgets import budget_reasons, budgets_of
 from chaosd.victims.eligibility import CHAOSD_LABEL, etcd_signs, job_reasons
 from chaosd.victims.majority import majority_reason
-from chaosd.victims.opt_in import UNMARKED, OptInState, eviction_opt_outs, opt_in_state, vetoes
+from chaosd.victims.opt_in import UNMARKED, OptInState, opt_in_state, pod_opt_outs, vetoes
 from chaosd.victims.target import Scope
 
 _MAX_DETAILS_PER_CODE = 3
@@ -213,8 +213,8 @@ def _pod_reasons(
     for subject, state in states.items():
         yield from vetoes(surroundings.opt_in, subject, state)
     yield from surroundings.unreadable.get(workload, ()) if workload else ()
-    yield from eviction_opt_outs("the pod", pod.annotations)
     scope = surroundings.scope
+    yield from pod_opt_outs(pod, scope.now if scope else None)
     is_reset = action is Action.REBOOT and not surroundings.evicts
     # A reset syncs no disk. Without the file of its network, a pod stays stuck after the reboot.
     if (
@@ -234,7 +234,7 @@ def _pod_reasons(
     if any(f"{pod.namespace}/{claim}" in surroundings.local_claims for claim in pod.claims):
         yield Reason(Code.LOCAL_STORAGE, "a claim bound to a volume that no other node can use")
     # For a StatefulSet, only its owner can consent, and `foresee_harms` asks for that.
-    is_stateful = workload in surroundings.workloads and is_stateful_set(workload)
+    is_stateful = workload and workload in surroundings.workloads and is_stateful_set(workload)
     if pod.uid in surroundings.with_own_data and not (is_stateful or rules.empty_dir):
         detail = "data in an emptyDir, spared unless node.emptyDir is true"
         yield Reason(Code.LOCAL_STORAGE, detail)

@@ -1,8 +1,8 @@
-"""Where the pods of a drained node would go, for full and partial drains alike.
+"""Where evicted pods would go, for evictions, full drains and partial drains alike.
 
 To the estimate of :mod:`chaosd.victims.node.capacity`, this adds each pod's volumes, its required
 anti-affinity and its topology spread. It ignores affinity to other pods, the anti-affinity of
-others against it, pods in other namespaces, host ports and GPUs.
+others against it, and pods in other namespaces.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -17,7 +17,7 @@ from chaosd.k8s.selector import MAX_SENT_SELECTOR
 from chaosd.k8s.topology import Domain, Rule, crowded_domains, taken_domains
 from chaosd.k8s.volumes import PersistentVolume
 from chaosd.reasons import Reason, Reasons
-from chaosd.victims.node.capacity import Room, largest_first
+from chaosd.victims.node.capacity import MAX_NODES_PER_POD, Room, largest_first
 from chaosd.victims.workloads import pods_on
 
 
@@ -25,7 +25,7 @@ class Destinations:
     """Finds a node for one pod after another. Its methods read the cluster, and raise CallFailed.
 
     ``others`` may take pods. ``nodes`` are all that count in a topology spread. ``volumes`` are
-    those of the pods.
+    those of the pods. Each pod tries only ``max_nodes``.
     """
 
     def __init__(
@@ -34,9 +34,10 @@ class Destinations:
         others: Sequence[Node],
         nodes: Collection[Node],
         volumes: Iterable[PersistentVolume],
+        max_nodes: int = MAX_NODES_PER_POD,
     ) -> None:
         self._reads = reads
-        self._room = Room(others, partial(pods_on, reads))
+        self._room = Room(others, partial(pods_on, reads), reads.waiting_pods(), max_nodes)
         self._nodes = nodes
         self._affinities = {volume.claim: volume.affinity for volume in volumes}
         self._listed: dict[tuple[str, str], list[Pod]] = {}
@@ -60,7 +61,7 @@ class Destinations:
         closed = () if pod.deleting else set(self._read_closed_domains(pod))
         return self._room.find(pod, closed, tuple(affinities))
 
-    def take(self, pod: Pod, node: Node) -> None:
+    def take(self, pod: PlacedPod, node: Node) -> None:
         """Count the pod on the node that :meth:`find` returned."""
         self._room.take(pod, node)
         self._leaving.add(pod.uid)

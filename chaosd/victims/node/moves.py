@@ -32,6 +32,7 @@ from chaosd.text import several
 from chaosd.victims.budgets import budget_reasons, budgets_after_eviction
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.etcd.placement import declared_pods
+from chaosd.victims.node.capacity import MAX_NODES_PER_POD
 from chaosd.victims.node.destinations import Destinations
 from chaosd.victims.node.drawn import DrawnNode
 from chaosd.victims.node.eviction_scope import eviction_scope
@@ -264,7 +265,7 @@ def recheck_move(
     return (
         outage_reasons(scope, drawn, (), pod.uid, drawn.desired, nodes)
         or (*drawn.shared(), *drawn.reasons(pod), *_role_reasons(scope, pod))
-        or read_replacement_reasons(reads, drawn, pod, _as_if_closed(node))
+        or read_replacement_reasons(reads, pod, _as_if_closed(node), MAX_NODES_PER_POD)
         or budget_reasons(pod, read_budgets(reads, scope, pod.namespace))
         or recheck_pod(reads, scope, intent, step, drawn, has_route=has_route)
     )

@@ -16,7 +16,6 @@ from chaosd.victims.eligibility import (
     age_reasons,
     describe_mismatch,
     etcd_signs,
-    priority_reasons,
 )
 from chaosd.victims.family import Family
 from chaosd.victims.helper_reach import (
@@ -27,10 +26,10 @@ from chaosd.victims.helper_reach import (
 )
 from chaosd.victims.opt_in import (
     OptInState,
-    eviction_opt_outs,
     label_state,
     opt_in_reasons,
     opt_in_state,
+    pod_opt_outs,
     unaccepted_reasons,
     vetoes,
 )
@@ -74,7 +73,7 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
         )
         reasons = (*reasons, *self.roles.reasons)
         if self.family and not self.roles.reasons:  # which may name the same sibling
-            reasons += self.family.reasons(rules.select.min_replicas)
+            reasons += self.family.reasons()
         if part is None:
             return reasons
         part_state = label_state(part.labels, rules.scope)
@@ -98,10 +97,10 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
             *unaccepted_reasons(rules.scope, rules.state_of(workload), self.namespace, pod),
             *((Reason(Code.LABELS_NOT_SELECTED, mismatch),) if mismatch else ()),
             *self._permanent_reasons(pod),
-            *priority_reasons(pod.spec.priority_class_name),
+            *rules.priority_reasons(workload, pod.spec.priority_class_name),
             *_state_reasons(pod),
             *age_reasons(pod.created, rules.now, rules.select.min_age),
-            *eviction_opt_outs("the pod", pod.annotations),
+            *pod_opt_outs(pod, rules.now),
             *self.roles.against(pod),
             *broken_pod_reasons(rules.scope, (self, *self.roles.siblings), pod.uid),
         )
@@ -170,7 +169,7 @@ def read_placed_pod_reasons(
     reasons = (*drawn.reasons(pod), *drawn.node_reasons(pod, node))
     if reasons or node is None or drawn.rules.facts.keeps_pod:
         return reasons
-    return read_replacement_reasons(reads, drawn, pod, node)
+    return read_replacement_reasons(reads, pod, node)
 
 
 def _state_reasons(pod: Pod) -> Iterator[Reason]:
@@ -181,7 +180,8 @@ def _state_reasons(pod: Pod) -> Iterator[Reason]:
     elif pod.phase != Phase.RUNNING:
         yield Reason(Code.NOT_READY, f"its phase is {pod.phase}")
     elif not pod.ready:
-        yield Reason(Code.NOT_READY, "its Ready condition is not True")
+        detail = "it is sealed" if pod.sealed else "its Ready condition is not True"
+        yield Reason(Code.NOT_READY, detail)
 
 
 def container_of(pod: Pod, named: str) -> tuple[str, Reasons]:

@@ -33,10 +33,10 @@ from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.hit import Hit
 from chaosd.victims.opt_in import (
     UNMARKED,
-    eviction_opt_outs,
     label_state,
     opt_in_reasons,
     opt_in_state,
+    pod_opt_outs,
     unaccepted_reasons,
     vetoes,
 )
@@ -119,7 +119,7 @@ def recheck_pod(
     return (
         *objections,
         *(() if is_last_resort(intent, step) else recheck_claims(intent, hits)),
-        *eviction_opt_outs("the pod", pod.annotations),
+        *pod_opt_outs(pod, scope.now),
         *(_recheck_node(reads, scope, pod) if is_for_container else ()),
         # A rollout that has just begun is about to take down a member that is still healthy.
         # Static pods and custom kinds have no status to tell that from.

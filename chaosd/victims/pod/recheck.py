@@ -51,7 +51,7 @@ def _recheck_workload(
         if reasons := recheck_role(scope.policy, intent, step, current, roles):
             return reasons
         family = read_family(reads, current.workload)
-        if family and (reasons := family.reasons(scope.policy.select.min_replicas)):
+        if family and (reasons := family.reasons()):
             return reasons
     changed = recheck_spec(reads, intent, current.workload)
     if intent.group or intent.drill > 1:

@@ -7,12 +7,12 @@ from typing import Any
 import msgspec
 import pytest
 
+from chaosd.k8s.karpenter import DO_NOT_DISRUPT
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Taint
 from chaosd.k8s.selector import Selector
 from chaosd.risks.blockers.blockers import MANAGERS, Outlook, forecast_upgrade
 from chaosd.risks.blockers.drain import CoveredPods, DrainedPod, Survey
-from chaosd.risks.blockers.karpenter import DO_NOT_DISRUPT
 from chaosd.risks.blockers.record import Blocker, Cause
 from chaosd.risks.cluster import HOSTNAME, MANAGER_LABELS, Cluster, NodeSummary
 from chaosd.risks.objects import Budget

@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from chaosd.risks.blockers.karpenter import FOREVER, parse_protection
+from chaosd.k8s.karpenter import FOREVER, parse_protection
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,9 @@
 """Helper pods in a scene, and their effect on other pods."""
 
+from typing import Any
+
 from chaosd.config.model import Helper
+from chaosd.sandbox.pods import IMAGE_MISSING
 from tests.support.scenes.scene import Scene
 
 HELPERS = "chaosd-helper"
@@ -17,3 +20,14 @@ def helpers(scene: Scene) -> list[str]:
 def lost(scene: Scene) -> list[str]:
     """The pods of others that were removed through the API."""
     return [name for name in scene.victims() if not name.startswith(HELPERS)]
+
+
+def lose_the_image(scene: Scene) -> None:
+    """No helper pod that is created from now on can pull its image."""
+
+    def mark(change: Any) -> None:
+        meta = change.new["metadata"] if change.new else {}
+        if change.resource == "pods" and not change.old and meta.get("namespace") == HELPERS:
+            meta.setdefault("annotations", {})[IMAGE_MISSING] = "true"
+
+    scene.cluster.subscribe(mark)

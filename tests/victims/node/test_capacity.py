@@ -9,11 +9,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from chaosd.k8s.nodes import Node
+from chaosd.k8s.placed_pods import PlacedPod
 from chaosd.k8s.pods import Phase, Pod, Taint, Toleration
 from chaosd.k8s.quantity import Resources
 from chaosd.k8s.scheduling import are_tolerated
-from chaosd.reasons import Code, Reasons
-from chaosd.victims.node.capacity import capacity_reasons
+from chaosd.reasons import Code, Reason, Reasons
+from chaosd.victims.node.capacity import Room, largest_first
 from tests.support.tables import named_rows
 from tests.victims import subjects
 from tests.victims.subjects import codes, texts
@@ -45,8 +46,20 @@ def placed(name: str = "n1", cpu: int = 0, memory: int = 0, **changes: object) -
 
 def fits(pods: Iterable[Pod], *nodes: Node, used: Iterable[Pod] = ()) -> Reasons:
     """Whether they fit beside those that are there."""
-    there = [*used]
-    return capacity_reasons(pods, nodes, lambda name: [item for item in there if item.node == name])
+    there = [*map(as_placed, used)]
+    room = Room(nodes, lambda name: [item for item in there if item.node == name])
+    for item in sorted(pods, key=largest_first):
+        leaving = as_placed(item, nodeName="drained")
+        destination = room.find(leaving)
+        if isinstance(destination, Reason):
+            return (destination,)
+        room.take(leaving, destination)
+    return ()
+
+
+def as_placed(item: Pod, **spec: str) -> PlacedPod:
+    written = msgspec.json.decode(msgspec.json.encode(item))
+    return msgspec.convert({**written, "spec": written["spec"] | spec}, PlacedPod)
 
 
 def test_no_pods_always_fit() -> None:
@@ -96,7 +109,7 @@ def test_pods_that_do_not_fit_are_reported() -> None:
     assert texts(fits(pods, full, used=used)) == [
         (
             "noCapacity: shop/web-3, which requests 750m CPU and 1024Mi of memory, would not fit"
-            " elsewhere: no room on 1 other node"
+            " elsewhere: no room on 1 other node (cpu)"
         )
     ]
     picky = pod(cpu=2000, memory=0, node_selector={"pool": "big"})

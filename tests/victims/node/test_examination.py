@@ -131,7 +131,7 @@ def test_the_search_for_capacity_stops_early(full: int, looks: int, code: set[st
     assert codes(examined(made, target(made), "node-a").reasons) == code
     asked = [request.query for request in made.requests() if request.path == "/api/v1/pods"]
     assert all("spec.nodeName" in query for query in asked)
-    assert len(asked) == looks + 1  # and those of the node itself
+    assert len(asked) == looks + 2  # and those of the node itself, and those without a node
 
 
 def test_the_deployment_behind_a_rollout_vetoes_its_node() -> None:

@@ -155,6 +155,7 @@ def test_an_eligible_pod_is_the_victim(lab: Lab) -> None:
         "list /api/v1/namespaces/shop/pods",
         "list /apis/policy/v1/namespaces/shop/poddisruptionbudgets",
         f"get /api/v1/nodes/{examined.victim.node}",
+        "list /api/v1/pods",  # those that wait for a node
         "get /api/v1/nodes/node-b",  # of a pod that remains
     ]
 

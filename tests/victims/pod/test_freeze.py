@@ -23,7 +23,6 @@ from chaosd.probes.judge import State
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.freeze_helpers import EXIT_REFUSED
-from chaosd.sandbox.pods import IMAGE_MISSING
 from tests.support import scenarios
 from tests.support.consent import TO_LOST_JOBS
 from tests.support.daemon import Died
@@ -40,7 +39,14 @@ from tests.support.scenes.freezes import (
     poll,
     scene_of,
 )
-from tests.support.scenes.helper_side import HELPER, HELPERS, MAKES_HELPER, helpers, lost
+from tests.support.scenes.helper_side import (
+    HELPER,
+    HELPERS,
+    MAKES_HELPER,
+    helpers,
+    lose_the_image,
+    lost,
+)
 from tests.support.scenes.probe_scene import Watched, probed
 from tests.support.scenes.process import Hook, Process, die
 from tests.support.scenes.scene import LEDGER, Scene, changed, codes, configured, only, policy
@@ -112,17 +118,6 @@ def test_a_halt_is_confirmed_only_after_the_thaw_and_needs_no_daemon() -> None:
     assert (is_frozen(scene), only(scene).owes_thaw) == (False, False)
     scene.run(6)
     assert helpers(scene) == []
-
-
-def lose_the_image(scene: Scene) -> None:
-    """No helper pod that is created from now on can pull its image."""
-
-    def mark(change: Any) -> None:
-        meta = change.new["metadata"] if change.new else {}
-        if change.resource == "pods" and not change.old and meta.get("namespace") == HELPERS:
-            meta.setdefault("annotations", {})[IMAGE_MISSING] = "true"
-
-    scene.cluster.subscribe(mark)
 
 
 @pytest.mark.parametrize("has_daemon", [True, False])

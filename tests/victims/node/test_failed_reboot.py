@@ -1,0 +1,62 @@
+"""No node is drained for a reboot that has just proved impossible."""
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from chaosd.evidence.wording.account import tell_intent
+from chaosd.ledger.ledger import KEEP
+from chaosd.ledger.rules import note_forgiven, prune
+from chaosd.reasons import Code
+from chaosd.victims.target import Scope
+from tests.support.scenes.drains import reboots, taints
+from tests.support.scenes.helper_side import HELPER, helpers, lose_the_image
+from tests.support.scenes.reboots import begun
+from tests.support.scenes.scene import codes, only
+
+REBOOTS = reboots(cooldown=timedelta(0))
+
+
+def fail_reboot(*, has_event=True):
+    scene, process = begun(REBOOTS)
+    lose_the_image(scene)
+    process.attempt(policy="nodes")
+    scene.run(15)
+    [helper] = helpers(scene)
+    event = {
+        "metadata": {"namespace": HELPER.namespace, "name": "pull"},
+        "involvedObject": {"kind": "Pod", "name": helper},
+        "reason": "Failed",
+        "message": "Failed to pull image: 401",
+    }
+    if has_event:
+        scene.cluster.add("events", event)
+    scene.run(200)
+    assert only(scene).closed_at
+    return scene, process
+
+
+def test_no_node_is_drained_until_the_helper_changes():
+    scene, process = fail_reboot()
+    assert "Next: correct helper.image" in str(tell_intent(only(scene)))
+    ended = process.attempt(policy="nodes")
+    assert Code.NO_HELPER in codes(ended)
+    assert "Failed to pull image: 401" in str(ended.reasons)
+    assert not taints(scene)
+    scene.file.write(replace(REBOOTS, helper=replace(HELPER, image="example/new:1")), "second")
+    process.step("reload")
+    process.attempt(policy="nodes")
+    assert taints(scene)
+
+
+@pytest.mark.parametrize("has_event", [True, False])
+def test_a_helper_that_could_not_start_is_remembered_until_it_is_forgiven(has_event):
+    """An unknown cause may have passed after a day."""
+    scene, _ = fail_reboot(has_event=has_event)
+    now = only(scene).closed_at
+    scope = Scope(REBOOTS, REBOOTS.policies[0], now)
+    assert scope.with_ledger(scene.ledger()).failed_reboot
+    later = prune(scene.ledger(), now + 7 * KEEP, KEEP)
+    assert bool(scope.with_ledger(later).failed_reboot) is has_event
+    assert not scope.with_ledger(note_forgiven(later, "Node/n1", now)).failed_reboot
