@@ -1234,7 +1234,6 @@ class Code(OpenEnum):
             ),
             Table.NODE: (
                 "The last reboot failed, no helper is configured, or"
-                ""
                 " [none could reboot it](platforms.md#what-chaosd-refuses)."
             ),
         },

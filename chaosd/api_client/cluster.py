@@ -39,7 +39,7 @@ _TAINTS = "/spec/taints"
 _ANNOTATIONS = "/metadata/annotations"
 
 _FEW_SLICES = 10
-_MAX_WAITING_PODS = 200
+MAX_WAITING_PODS = 200
 _SELECTABLE_NAME = re.compile(r"[-.a-z0-9]+")
 """Every workload's name is like this, and needs no escapes in a field selector."""
 
@@ -259,7 +259,7 @@ class ClusterClient:
     def pods_on(self, node: str) -> Iterator[Sequence[PlacedPod]]:
         return self._api.pages(resources.PODS, None, PlacedPod, fields=f"spec.nodeName={node}")
 
-    def waiting_pods(self, most: int = _MAX_WAITING_PODS) -> Sequence[PlacedPod]:
+    def waiting_pods(self, most: int = MAX_WAITING_PODS) -> Sequence[PlacedPod]:
         """List pods that have no node yet. Only the first ``most`` are read."""
         fields = "spec.nodeName=,status.phase=Pending"
         pages = self._api.pages(resources.PODS, None, PlacedPod, fields=fields, limit=most)

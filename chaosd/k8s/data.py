@@ -1,14 +1,15 @@
 """Whether a workload keeps data, and whether that goes with its pod."""
 
 import re
-from collections.abc import Container, Iterable
+from collections.abc import Collection, Iterable
 
 from chaosd.k8s.mesh import mesh_sidecars
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.k8s.pods import Pod
-from chaosd.k8s.programs import STORE_COMMANDS, is_store_image
+from chaosd.k8s.pods import Container, Pod
+from chaosd.k8s.programs import STORE_COMMANDS, Trait, is_store_image, names_with
 from chaosd.k8s.roles import names_of
 
+_STORES = names_with(Trait.STORE)
 _SCRATCH_PATH = re.compile(r"/+(tmp|run|dev/shm|var/(tmp|run|cache))(/|$)")
 
 
@@ -25,26 +26,20 @@ def keeps_data(workload: WorkloadKey, pods: Iterable[Pod] = ()) -> bool:
     return is_stateful_set(workload) or any(pod.claims for pod in pods)
 
 
-def has_data_in_pod(
-    workload: WorkloadKey, pod: Pod, declared: Container[str] | None = None
-) -> bool:
+def has_data_in_pod(workload: WorkloadKey, pod: Pod, injected: Collection[str] = ()) -> bool:
     """Whether a pod's replacement would lack data that the pod has now.
 
-    Most emptyDirs hold none. ``declared`` names the volumes of the workload's template, if that is
-    known: any other volume was injected with a sidecar.
+    Most emptyDirs hold none. ``injected`` names the volumes that came with an injected sidecar.
     """
     if pod.lasting_claims:  # its data is there, and an emptyDir beside that is scratch space
         return False
     is_stateful = is_stateful_set(workload)
-    runs_store = any(
-        any(map(is_store_image, names_of(container)))
-        or any(word.rpartition("/")[2] in STORE_COMMANDS for word in container.command_line[:1])
-        for container in pod.containers
-    )
-    if is_stateful and runs_store:  # even without a volume: in memory, or in its container's files
+    # A store keeps its data even without a volume: in memory, or in its container's files.
+    if is_stateful and any(map(_is_store, pod.containers)):
         return True
     # Each rollout erases a Deployment's volumes, so only a store relies on them by mistake.
-    if pod.owner and pod.owner.kind == "ReplicaSet" and not runs_store:
+    is_rolled_out = pod.owner is not None and pod.owner.kind == "ReplicaSet"
+    if is_rolled_out and not any(map(_may_be_store, pod.containers)):
         return False
     sidecars = mesh_sidecars(pod.containers)
     written = {
@@ -56,7 +51,7 @@ def has_data_in_pod(
         )
     }
     for volume in pod.spec.volumes or ():
-        if volume.name not in written or (declared is not None and volume.name not in declared):
+        if volume.name not in written or volume.name in injected:
             continue
         if volume.empty_dir is not None and not volume.empty_dir.get("medium"):
             return True
@@ -64,3 +59,17 @@ def has_data_in_pod(
         if is_stateful and (volume.empty_dir is not None or volume.ephemeral is not None):
             return True
     return False
+
+
+def _is_store(container: Container) -> bool:
+    names = names_of(container)
+    if "memcached" in names:  # no restart keeps its cache, and no claim would help
+        return False
+    program = next(iter(container.command_line), "").rpartition("/")[2]
+    return program in STORE_COMMANDS or any(map(is_store_image, names))
+
+
+def _may_be_store(container: Container) -> bool:
+    """Whether it is a store, or its image has the name of one in it, as ``mssql/server`` does."""
+    words = re.split("[/-]", container.image.partition("@")[0].rsplit(":", 1)[0])
+    return _is_store(container) or not _STORES.isdisjoint(words)

@@ -14,6 +14,7 @@ HELPER_LABEL = "chaosd.io/helper"
 """On every helper pod, which is never a victim."""
 INTENT_LABEL = "chaosd.io/intent"
 """On every helper pod: the id of its intent."""
+SEALED_LABELS = ("vault-sealed", "openbao-sealed")
 MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 _SIDECAR_RESTART_POLICY = "Always"
@@ -288,7 +289,7 @@ class Pod(Object, frozen=True):
 
         https://developer.hashicorp.com/vault/docs/configuration/service-registration/kubernetes
         """
-        return "true" in (self.labels.get("vault-sealed"), self.labels.get("openbao-sealed"))
+        return "true" in map(self.labels.get, SEALED_LABELS)
 
     @property
     def ready_since(self) -> datetime | None:

@@ -10,7 +10,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from chaosd.calls import Answered, AnswerTooLarge, CallFailed, Forbidden, Unanswered
-from chaosd.config.model import DEFAULT_ALERTS, Alertmanager, Prometheus
+from chaosd.config.model import Alertmanager, Prometheus
 from chaosd.http import MAX_BODY_BYTES, UNREADABLE, Client, Deadline, printable_line, url_origin
 from chaosd.probes.judge import NOT_OF_A_TENANT, AlertQuestion, Series, State, evaluate_alerts
 from chaosd.probes.matchers import (
@@ -57,6 +57,10 @@ class _Rule(Struct):
     name: str = ""
     health: str = ""
     labels: dict[str, str] | None = None
+
+    @property
+    def all_labels(self) -> Labels:
+        return {**(self.labels or {}), "alertname": self.name}
 
 
 class _Group(Struct):
@@ -127,14 +131,18 @@ def _judge_rules(alerts: str, rules: Sequence[_Rule]) -> str | None:
     if not rules:
         return _NO_RULES
     matchers = parse_matchers(alerts)
-    working: list[Labels] = [
-        {**(rule.labels or {}), "alertname": rule.name} for rule in rules if rule.health != "err"
-    ]
-    working = rules_that_count(matchers, working)
+    working = rules_that_count(
+        matchers, [rule.all_labels for rule in rules if rule.health != "err"]
+    )
     if not working:
         return _ONLY_OWN_RULES
-    # The default can't be misspelled: if it fits no rule, all of them are known to be mild.
-    if alerts == DEFAULT_ALERTS or may_fit_a_rule(matchers, working):
+    if may_fit_a_rule(matchers, working):
+        return None
+    # Matchers that only leave alerts out, as the default does, can't miss by a misspelling. If they
+    # fit no broken rule either, all rules are known to be mild.
+    every_rule = rules_that_count(matchers, [rule.all_labels for rule in rules])
+    only_leave_out = all(matcher.operator.startswith("!") for matcher in matchers)
+    if only_leave_out and not may_fit_a_rule(matchers, every_rule):
         return None
     return _NO_RULE_FITS.format(matchers=alerts, labels=describe_labels(matchers, working))
 

@@ -54,11 +54,11 @@ class Sparing(Struct, frozen=True):
     @classmethod
     def of(cls, policy: Policy, known: KnownFailures) -> Sparing:
         """Choose those of the known failures that a policy goes by."""
-        failures: Failures = {}
-        if policy.spare_failed:
-            failures = known.open
-        elif policy.spare_failed is None:  # an ordinary eviction, which each rollout repeats
-            failures = {key: each for key, each in known.open.items() if not each.has_recovered}
+        failures = {
+            key: heeded
+            for key, found in known.open.items()
+            if (heeded := [failure for failure in found if _is_heeded(policy, failure)])
+        }
         callers = known.stuck_callers if facts_of(policy.action).hangs else CallerRetests()
         heeds_exits = evicts(policy) and (policy.spare_failed or policy.draw == "evidence")
         exits = known.unclean_exits if heeds_exits else {}
@@ -123,6 +123,13 @@ class Sparing(Struct, frozen=True):
             if self.callers.is_new_release(caller, self._releases[caller]):
                 return None
         return f"{_CALLER_ADVICE[retest]} chaosd forgive {caller}"
+
+
+def _is_heeded(policy: Policy, failure: Failure) -> bool:
+    if policy.spare_failed or failure.has_hung_caller:
+        return True
+    # None: an ordinary eviction, which each rollout repeats.
+    return policy.spare_failed is None and not failure.has_recovered
 
 
 def _read_release(pod_target: Target, scope: Scope, caller: str) -> str | None:
@@ -193,14 +200,13 @@ def _advise(workload: str, failure: Failure) -> str:
 
 def _repeated_by(policy: Policy, failures: Failures, workload: str) -> Iterator[Failure]:
     """Yield the failures of a workload that a policy would cause again."""
+    # A node's own failure, such as a boot that never ends, is not about how pods stopped.
+    is_node = WorkloadKey.parse(workload).kind == NODE
     # A plug-in's kind of failure isn't among the declared ones.
     for kind in dict.fromkeys((intended_kind(policy), *FailureKind)):
-        if (failure := failures.get((workload, kind))) is None:
-            continue
-        # A node's own failure, such as a boot that never ends, is not about how pods stopped.
-        is_node = WorkloadKey.parse(workload).kind == NODE
-        if is_same_action(policy, kind) if is_node else would_repeat(policy, kind, failure):
-            yield failure
+        for failure in failures.get((workload, kind), ()):
+            if is_same_action(policy, kind) if is_node else would_repeat(policy, kind, failure):
+                yield failure
 
 
 def _read_revision(

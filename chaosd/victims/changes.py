@@ -19,7 +19,9 @@ from chaosd.ledger.ledger import NOT_SENT, Intent, Step, StepAction, StepState, 
 from chaosd.reasons import Code, Reason
 from chaosd.text import clipped
 from chaosd.victims.budgets import budget_reasons, budgets_after_eviction
+from chaosd.victims.consent import foresee_harms
 from chaosd.victims.eligibility import job_reasons
+from chaosd.victims.hit import Effect, Hit
 from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.pod.eviction import fence_victim, result_after_conflict
 from chaosd.victims.pod.target import PodTarget
@@ -100,11 +102,17 @@ class ChangedWorkloads(PodTarget):
             budgets = budgets_after_eviction(pod, budgets)
         if reasons:
             return Examined(tuple(dict.fromkeys(reasons)))
+        # Whatever changes, its controller may stop each pod, and later make a new one.
+        hit = Hit(workload, pods, Effect.STOPS_GRACEFULLY, is_replaced=True)
+        if harms := foresee_harms(scope, [hit], (), {}):
+            return Examined(harms)
         manifest = self._reads.manifest(key)
         if manifest is None:
             return Examined((Reason(Code.GONE, f"{key} is gone"),))
         # The ledger keeps the names of the fields, since the owner can edit the annotation.
         fields = _name_fields(self.change(manifest, policy))
+        if not fields:
+            return Examined((Reason(Code.CHANGED, f"the plug-in would change nothing of {key}"),))
         uid = workload.uid
         version = workload.metadata.resource_version
         name = str(key)

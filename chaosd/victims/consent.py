@@ -96,10 +96,17 @@ def foresee_harms(
 def has_own_data(key: WorkloadKey, workload: Workload | None, pod: Pod) -> bool:
     """Whether a pod of this workload has data that its replacement would lack."""
     spec = workload.template.spec if workload else None
-    # Only then are the template's volumes known.
-    if not isinstance(spec, FullTemplateSpec):
+    if not isinstance(spec, FullTemplateSpec):  # without the template, nothing counts as injected
         return has_data_in_pod(key, pod)
-    return has_data_in_pod(key, pod, {it.get("name", "") for it in spec.volumes or ()})
+    own = {
+        container.name for container in (*(spec.containers or ()), *(spec.init_containers or ()))
+    }
+    containers = (*(pod.spec.containers or ()), *(pod.spec.init_containers or ()))
+    of_sidecars = {
+        mount.name for it in containers if it.name not in own for mount in it.volume_mounts or ()
+    }
+    # That the template lacks a volume isn't enough: the pod may be from an older one.
+    return has_data_in_pod(key, pod, of_sidecars - {it.get("name") for it in spec.volumes or ()})
 
 
 def may_lose_jobs(scope: Scope, hit: Hit, witnessed: Container[str]) -> bool:

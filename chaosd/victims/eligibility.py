@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from chaosd import duration
 from chaosd.actions import facts_of_policy
-from chaosd.config.model import Action
+from chaosd.config.model import Action, BudgetMode
 from chaosd.k8s.meta import SYSTEM_NAMESPACE, Texts, WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.selector import Requirement, Selector
@@ -157,14 +157,16 @@ class Filter:
     def priority_reasons(self, workload: Workload, name: str) -> Reasons:
         """A reason if this priority class is reserved for the cluster's own critical pods.
 
-        Their eviction is allowed if both the owner and the policy have singled the workload out.
+        A plain eviction is allowed if both the owner and the policy have singled the workload out.
         https://kubernetes.io/docs/tasks/administer-cluster/guaranteed-scheduling-critical-addon-pods/
         """
         if not (name.startswith("system-") and name.endswith("-critical")):
             return ()
         has_own_label = _labels_of(workload).get(self.opt_in.label) == self.opt_in.value
         is_named = workload.namespace in self.select.namespaces
-        if has_own_label and is_named and self.policy.action is Action.EVICT:
+        policy = self.policy
+        is_forced = policy.grace_period_seconds is not None or policy.pdb is BudgetMode.BYPASS
+        if has_own_label and is_named and policy.action is Action.EVICT and not is_forced:
             return ()
         return (Reason(Code.CRITICAL_PRIORITY, f"its priority class is {name}"),)
 

@@ -194,6 +194,26 @@ def test_a_long_list_of_rules_is_read() -> None:
     assert states_with(*lists) == [State.HOLDS, State.UNKNOWN]
 
 
+@pytest.mark.parametrize(
+    ("health", "alerts", "state"),
+    [
+        ("ok", model.DEFAULT_ALERTS, State.HOLDS),
+        ("err", model.DEFAULT_ALERTS, State.UNKNOWN),
+        ("ok", f'{model.DEFAULT_ALERTS}, alertname!="Down"', State.HOLDS),
+        ("ok", f'{model.DEFAULT_ALERTS}, alertname="Dwon"', State.UNKNOWN),
+    ],
+)
+def test_a_heartbeat_does_not_stand_in_for_a_broken_serious_rule(health, alerts, state):
+    rules = [
+        {"type": "alerting", "name": "Watchdog", "health": "ok", "labels": {"severity": "none"}},
+        {"type": "alerting", "name": "Down", "health": health, "labels": {"severity": "page"}},
+    ]
+    listed = {"data": {"groups": [{"rules": rules}]}}
+    with Stub(lambda request: http(listed if "/rules" in request.path else vector())) as stub:
+        server = model.Prometheus(url=stub.url, alerts=alerts)
+        assert ask_for_alerts(configured(prometheus=server))[0] is state
+
+
 def test_broken_rules_give_no_all_clear_while_old_alerts_linger() -> None:
     assert states_with(listing("critical", health="err")) == [State.UNKNOWN]
 

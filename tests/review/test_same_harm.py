@@ -3,7 +3,8 @@
 The policies are read from YAML, so they have the defaults that users get.
 """
 
-from itertools import product
+from datetime import timedelta
+from itertools import permutations, product
 from typing import Any
 
 import pytest
@@ -121,10 +122,26 @@ def test_actions_that_do_the_same_to_a_pod_get_the_same_answer(failed, alike):
     ],
 )
 def test_neither_a_missed_deadline_nor_a_fall_is_repeated_by_default(action, spared):
-    assert list_spared([kill(1, None, action=action, policy="other")]) == spared
+    # A workload that didn't start again from nothing may lose all its pods in those kills too.
+    stayed_down = OF_SEVERAL if action == "evictAll" else spared
+    assert list_spared([kill(1, None, action=action, policy="other")]) == stayed_down
     falls = [replace(each, policy="other") for each in with_falls(action)]
     assert list_spared(falls) == list_spared(falls, "spareFailed: false") == spared
     assert not list_spared(falls[1:])
+
+
+@pytest.mark.parametrize(
+    "pair",
+    [
+        (on_node(Action.REBOOT, without_drain=True), on_node(Action.REBOOT)),
+        (on_node(Action.DRAIN), on_node(Action.DRAIN, pods=2)),
+        (kill(1, None), checked(1, DOWN)),
+    ],
+)
+def test_a_later_failure_hides_no_earlier_one(pair):
+    for first, second in permutations(pair):
+        earlier = replace(first, id="earlier", at=first.at - timedelta(days=2))
+        assert list_spared([earlier, second]) == list_spared([first]) | list_spared([second])
 
 
 def test_a_drain_of_several_pods_says_nothing_about_the_eviction_of_one():
@@ -173,6 +190,7 @@ def test_a_caller_that_hung_once_is_not_hung_again(keys, has_opted_in):
     assert not list_spared([froze(1, let_go)], keys)
 
 
-def test_a_hung_caller_without_a_name_spares_the_backend_too():
+@pytest.mark.parametrize("keys", ["", "spareFailed: false"])
+def test_a_hung_caller_without_a_name_spares_the_backend_too(keys):
     unknown = replace(SENDS, workload=None, has_opted_in=False)
-    assert list_spared([froze(1, unknown)]) == {"freeze"}
+    assert list_spared([froze(1, unknown)], keys) == {"freeze"}

@@ -182,6 +182,12 @@ CASES = {
     "no /tmp": (replace(WITH_FILES, empty_dir_at="/tmpl"), "evict", {DATA}),
     "a Deployment's files": (App(empty_dir_at="/data"), "drain", set()),
     "a Deployment's store": (App(image="mysql", empty_dir_at="/x"), "drain", {Code.LOCAL_STORAGE}),
+    "a store's own image": (
+        App(image="mssql/server:1", empty_dir_at="/x"),
+        "drain",
+        {Code.LOCAL_STORAGE},
+    ),
+    "only a cache": (replace(STORE, image="memcached:1"), "evict", set()),
     "its scratch folder": (App(image="mysql", empty_dir_at="/tmp"), "drain", set()),
     "a worker with time": (WORKER, "evict", set()),
     "a hurried worker": (WORKER, "hasty-evict", {JOBS}),
@@ -214,16 +220,32 @@ def test_a_refusal_names_the_safe_way_out_before_the_consent(app, name, way_out)
     assert way_out in detail.partition("chaosd.io/")[0]
 
 
-def test_a_volume_that_was_injected_holds_no_data():
+@pytest.mark.parametrize(("sidecars", "is_spared"), [(["vault-agent"], False), ([], True)])
+def test_a_volume_that_the_template_lacks_holds_data_unless_it_was_injected(sidecars, is_spared):
+    """Under OnDelete, pods keep their emptyDir after the template has got a claim instead."""
     scene, process = App("StatefulSet").begin()
+    mounts = {"volumeMounts": [{"name": "files", "mountPath": "/vault/secrets"}]}
     for pod in scene.cluster.all("pods"):
         with scene.cluster.edit("pods", "shop", pod["metadata"]["name"]) as item:
-            item["spec"]["volumes"] = [{"name": "secrets", "emptyDir": {}}]
-            mount = {"name": "secrets", "mountPath": "/vault/secrets"}
-            item["spec"]["containers"][0]["volumeMounts"] = [mount]
-    assert process.attempt(policy="drain", workload="Node/n1").result == "begun"
+            item["spec"]["volumes"] = [{"name": "files", "emptyDir": {}}]
+            item["spec"]["containers"][0] |= mounts
+            item["spec"]["containers"] += [{"name": name, **mounts} for name in sidecars]
+    process.attempt(policy="drain", workload="Node/n1")
     scene.run(30)
-    assert len(lost(scene)) == 1
+    assert len(lost(scene)) == (0 if is_spared else 1)
+
+
+@pytest.mark.parametrize("name", ["drain", "reset", "power-off"])
+@pytest.mark.parametrize("are_others_sealed", [False, True])
+def test_sealed_pods_do_not_serve_in_a_nodes_place(name, are_others_sealed):
+    app = App()
+    scene, process = app.begin()
+    for pod in scene.cluster.all("pods"):
+        is_sealed = are_others_sealed and pod["spec"]["nodeName"] != "n1"
+        with scene.cluster.edit("pods", "shop", pod["metadata"]["name"]) as item:
+            item["metadata"]["labels"]["vault-sealed"] = str(is_sealed).lower()
+    harms = harms_of(examine(scene, process, POLICIES[name], app))
+    assert harms == ({OUTAGE} if are_others_sealed else set())
 
 
 def withdraw_consent(scene, app):

@@ -454,3 +454,17 @@ def test_an_error_in_its_permissions_does_not_stop_the_daemon_from_starting() ->
     targets: Any = known.targets
     targets[NAME] = guard_plugin(Broken(ClusterClient(known.api), ""))
     assert "leases.coordination.k8s.io" in {need.resource for need in known.needs(struck())}
+
+
+def test_it_does_not_erase_a_store_without_a_claim() -> None:
+    def fill(cluster: Cluster) -> None:
+        redis = {"image": "redis:8"}
+        scenarios.stateful_set(cluster, "shop", "db", 3, opt_in=True, container=redis)
+        scenarios.settle(cluster)
+
+    scene = Scene(struck(), fill=fill)
+    before = [pod["metadata"]["uid"] for pod in scene.cluster.all("pods")]
+    ending = installed(scene.leader()).attempt()
+    scene.run(60)
+    assert "allow-data-loss" in str(ending.reasons)
+    assert [pod["metadata"]["uid"] for pod in scene.cluster.all("pods")] == before

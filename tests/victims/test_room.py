@@ -2,6 +2,7 @@
 
 import pytest
 
+from chaosd.api_client.cluster import MAX_WAITING_PODS
 from chaosd.reasons import Code
 from tests.support import scenarios
 from tests.support.scenes.cluster_side import cordon
@@ -110,3 +111,28 @@ def test_a_waiting_pod_gets_the_victims_room(own, container, spec, is_spared):
     assert {reason.code for reason in reasons} >= ({Code.NO_CAPACITY} if is_spared else set())
     assert bool(scene.victims()) is not is_spared
     assert "render" not in str(reasons)  # it never opted in
+
+
+def add_unschedulable(cluster, count):
+    scenarios.namespace(cluster, "aaa")
+    spec = {"nodeSelector": {"x": "y"}, "containers": [{"name": "c", "image": "a"}]}
+    for number in range(count):
+        metadata = {"namespace": "aaa", "name": f"p{number}"}
+        cluster.add("pods", {"metadata": metadata, "spec": spec, "status": {"phase": "Pending"}})
+
+
+def test_a_flood_of_pending_pods_hides_none_that_would_get_the_room():
+    def fill(cluster):
+        add_web(cluster, BIG)
+        add_other(cluster, BIG)
+        add_unschedulable(cluster, MAX_WAITING_PODS)
+
+    assert lacks_room(fill, "evict")
+
+
+def test_a_resource_that_no_node_lists_does_not_make_a_pending_pod_a_rival():
+    def fill(cluster):
+        add_web(cluster, {"resources": {"limits": {"nvidia.com/gpumem": "1"}}})
+        add_unschedulable(cluster, 1)
+
+    assert not lacks_room(fill, "evict")

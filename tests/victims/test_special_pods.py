@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from chaosd.config.model import Action, Select
+from chaosd.config.model import Action, BudgetMode, Select
 from chaosd.victims.pod.target import PodTarget
 from tests.support import scenarios
 from tests.support.lab import Lab
@@ -64,3 +64,10 @@ def test_a_critical_pod_is_evicted_only_if_singled_out(has_own_label, namespace,
         item["metadata"].setdefault("labels", {})["chaosd.io/enabled"] = "true"
     select = Select(namespaces=(namespace,), min_age=timedelta(0))
     assert ("criticalPriority" in codes(examine(lab, select=select, action=action))) is is_spared
+
+
+@pytest.mark.parametrize("force", [{"grace_period_seconds": 1}, {"pdb": BudgetMode.BYPASS}])
+def test_a_critical_pod_is_never_forced_out(force):
+    lab = make_lab(opt_in=True, pod_spec={"priorityClassName": "system-cluster-critical"})
+    select = Select(namespaces=("shop",), min_age=timedelta(0))
+    assert "criticalPriority" in codes(examine(lab, select=select, **force))

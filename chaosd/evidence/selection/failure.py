@@ -45,6 +45,13 @@ class Failure(Struct, frozen=True):
     """Whether it lost more than one pod with a node."""
     without_drain: bool = False
     """Whether its pods went down with their machine."""
+    has_hung_caller: bool = False
+    """Whether a caller without a name hung too, which has agreed to nothing."""
+
+    @property
+    def harm(self) -> tuple[bool, ...]:
+        """Equal for failures of one kind that the same policies would repeat."""
+        return self.has_recovered, self.took_several, self.without_drain, self.has_hung_caller
 
     @property
     def awaits_release(self) -> bool:
@@ -95,6 +102,7 @@ def failure_of(kill: Kill, assessment: WorkloadAssessment, zone: str) -> Failure
         has_recovered=assessment.recovered,
         took_several=bool(kill.planned) and len(kill.others.get(assessment.workload, ())) > 1,
         without_drain=kill.shown.without_drain,
+        has_hung_caller=_has_hung_unknown_caller(assessment),
     )
 
 

@@ -14,7 +14,7 @@ Unlike in the report, a pass of the same test ends a failure without any fix. Th
 workload that fails only sometimes isn't known, so its kill is worth repeating.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from datetime import datetime
 from functools import cached_property
 
@@ -32,8 +32,8 @@ from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import workload_hash
 
-type Failures = Mapping[tuple[str, FailureKind], Failure]
-"""By workload and kind of failure."""
+type Failures = Mapping[tuple[str, FailureKind], Sequence[Failure]]
+"""By workload and kind of failure: the newest failure of each harm, newest first."""
 
 
 class KnownFailures(Struct, frozen=True, dict=True):
@@ -83,17 +83,21 @@ class KnownFailures(Struct, frozen=True, dict=True):
 
 
 def find_open_failures(kills: Iterable[PastKill]) -> Failures:
-    """Return the newest failure of each workload and kind, unless a later pass has ended it.
+    """Return the failures that no later pass has ended.
 
     The kills can come in any order, and twice. One whose serving was not measured ends nothing. Nor
     does a weaker test, a cut from another dependency, or a fault in a sidecar.
     """
-    failures = []
-    for (workload, kind, _), series in group_by_failure(kills).items():
-        if failure := _find_newest_failure(_since_last_pass(series)):
-            failures.append(((workload, kind), failure))
-    # Cuts from several dependencies share a key. The newest comes last, and so wins.
-    return dict(sorted(failures, key=lambda pair: pair[1].at))
+    newest: dict[tuple[str, FailureKind], dict[Hashable, Failure]] = {}
+    failures = [
+        ((workload, kind), failure)
+        for (workload, kind, _), series in group_by_failure(kills).items()
+        for failure in _list_newest_failures(_since_last_pass(series))
+    ]
+    # Cuts from several dependencies share a key. The newest comes first, and so wins.
+    for key, failure in sorted(failures, key=lambda pair: pair[1].at, reverse=True):
+        newest.setdefault(key, {}).setdefault(failure.harm, failure)
+    return {key: [*by_harm.values()] for key, by_harm in newest.items()}
 
 
 def _since_last_pass(series: Sequence[PastKill]) -> list[PastKill]:
@@ -109,12 +113,15 @@ def _since_last_pass(series: Sequence[PastKill]) -> list[PastKill]:
     return kept
 
 
-def _find_newest_failure(series: Sequence[PastKill]) -> Failure | None:
-    """Return the newest failure of a series, marked with whether its one retest is used up."""
-    failures = [kill.failure for kill in series if kill.failure]
-    if not failures:
-        return None
-    newest = failures[-1]
+def _list_newest_failures(series: Sequence[PastKill]) -> list[Failure]:
+    """Return the newest failure of each harm in a series, so that a milder one hides no other."""
+    newest = {kill.failure.harm: kill.failure for kill in series if kill.failure}
+    return [_mark_retested(failure, series) for failure in newest.values()]
+
+
+def _mark_retested(newest: Failure, series: Sequence[PastKill]) -> Failure:
+    """Mark a failure of this series with whether its one retest is used up."""
+    failures = (kill.failure for kill in series if kill.failure)
     # The sparing began with the first failure of this setup whose release is known.
     of_setup = (old for old in failures if not has_new_setup(old.revision, newest.revision))
     first = next((failure for failure in of_setup if failure.revision.release), newest)

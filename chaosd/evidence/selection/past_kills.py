@@ -216,13 +216,15 @@ def summarize_kill(kill: Kill, zone: str = "UTC", dictionary: bytes = b"") -> It
         summary = _summarize_result(kill, assessed, zone, has_caveat=has_caveat)
         if workload == target:
             worker = assessed.worker if follows_pod(kill.kind) else None
+            # Any tenant can restart its pods, so a fall must not lift the victim's dead end.
+            awaits_fall = has_fall and summary.dead_end is DeadEnd.NO
             summary = replace(
                 summary,
                 kind=intended,
                 freeze=freeze,
                 worker=worker,
                 bystander_evidence=beside,
-                awaits_repeat=summary.awaits_repeat or has_fall,
+                awaits_repeat=summary.awaits_repeat or awaits_fall,
             )
         yield replace(summary, record=record, dictionary=dictionary)
 

@@ -35,7 +35,9 @@ def would_repeat(policy: Policy, kind: FailureKind, failure: Failure) -> bool:
     has_lacked_node = failure.fix_place is FixPlace.CLUSTER and not past.removes_pod
     if has_lacked_node and policy.target is not TargetKind.NODE:
         return False
-    extent = Extent.SEVERAL if failure.took_several else kind.extent
+    # A workload that can't start from nothing may meet that in any kill of several pods.
+    has_stayed_down = kind.extent is Extent.ALL and not failure.has_recovered
+    extent = Extent.SEVERAL if failure.took_several or has_stayed_down else kind.extent
     stop = _find_stop(past, without_drain=failure.without_drain)
     return stop is not None and stop in _list_stops(policy) and _may_take(policy, extent)
 

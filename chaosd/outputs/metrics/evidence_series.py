@@ -19,6 +19,7 @@ from chaosd.evidence.fleet.report import Evidence
 from chaosd.evidence.fleet.tally import Tally
 from chaosd.evidence.fleet.weekly_kills import Week
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.weakness_table import NOT_SERVED
 from chaosd.ledger.shown import Weakness
 from chaosd.outputs.metrics import overview_series, service_series
 from chaosd.outputs.metrics.declared import Declared
@@ -242,12 +243,20 @@ def _add_weaknesses(series: Series, evidence: Evidence, named: Sequence[Judgemen
     weak.sort(key=lambda judged: not judged.kills)
     series.count_rows(Table.WEAKNESSES, sum(1 for _ in _own_weaknesses(weak)))
     for judged, weakness in islice(_own_weaknesses(weak), MAX_ROWS[Table.WEAKNESSES]):
-        series.set(_WEAKNESS, 1, owned_labels(judged) | weakness_labels(weakness, judged.workload))
+        labels = weakness_labels(_as_published(weakness), judged.workload)
+        series.set(_WEAKNESS, 1, owned_labels(judged) | labels)
     of_all = _own_weaknesses(evidence.workloads)
     by_owner = Counter(as_label(judged.owner_or_namespace) for judged, _ in of_all)
     series.count_rows(Table.OWNERS, len(by_owner))
     for owner, count in by_owner.most_common(MAX_ROWS[Table.OWNERS]):
         series.set(_BY_OWNER, count, {"owner": owner})
+
+
+def _as_published(weakness: Weakness) -> Weakness:
+    """Keep a failure's deciding clause. The others can name callers that have not opted in."""
+    if weakness.code != NOT_SERVED:
+        return weakness
+    return replace(weakness, said=weakness.said.partition("; ")[0])
 
 
 def _own_weaknesses(weak: Iterable[Judgement]) -> Iterator[tuple[Judgement, Weakness]]:

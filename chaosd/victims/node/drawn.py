@@ -14,7 +14,7 @@ from chaosd.k8s.data import keeps_data
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.nodes import CONTROL_PLANE_ROLES, STATUS_DRAIN_TAINT, Node
 from chaosd.k8s.placed_pods import PlacedPod
-from chaosd.k8s.pods import Pod
+from chaosd.k8s.pods import SEALED_LABELS, Pod
 from chaosd.k8s.volumes import PersistentVolume
 from chaosd.ledger.ledger import StepAction
 from chaosd.reasons import Code, Reason, Reasons, is_only_unchecked, not_checked_here
@@ -240,7 +240,7 @@ class DrawnNode:
         )
 
     def read_leaving_reasons(self, contents: NodeContents) -> Reasons:
-        """Why a workload needs its pods here: somebody is emptying the nodes of all its others."""
+        """Why a workload needs its pods here: its others are sealed, or their nodes are emptied."""
         if self._policy.node.allow_outage:
             return ()
         # A control plane's taints are always there. The check before each eviction includes them.
@@ -251,13 +251,17 @@ class DrawnNode:
         nodes = TaintedNodes(self._reads, self._scope, self._name, known=self.fleet.nodes)
         for hit in contents.list_hits(self._policy, are_evicted=self._drains):
             victims = list(filter(serves_workload, hit.pods))
-            # Reading a workload's pods takes two requests, and most clusters have no such node.
-            if not victims or not any(find_blocking_taint(node, victims[0]) for node in tainted):
+            if not victims:
+                continue
+            # Its status and its budget count sealed pods as Ready.
+            may_be_sealed = not victims[0].labels.keys().isdisjoint(SEALED_LABELS)
+            # Reading a workload's pods takes two requests, and most workloads need none.
+            if not (may_be_sealed or any(find_blocking_taint(it, victims[0]) for it in tainted)):
                 continue
             uids = {pod.uid for pod in victims}
             reasons = self.read_last_pod_reasons(uids, hit.workload.key, nodes)
             # One without any other pod may still be safe by its budget: see `outage_reasons`.
-            if reasons and reasons[0].code is Code.LAST_SERVING_POD:
+            if reasons and (may_be_sealed or reasons[0].code is Code.LAST_SERVING_POD):
                 return reasons
         return ()
 

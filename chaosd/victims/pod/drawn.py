@@ -163,11 +163,16 @@ def read_pod_reasons(reads: ClusterClient, drawn: DrawnWorkload, pod: Pod) -> Re
 
 
 def read_placed_pod_reasons(
-    reads: ClusterClient, drawn: DrawnWorkload, pod: Pod, node: Node | None
+    reads: ClusterClient,
+    drawn: DrawnWorkload,
+    pod: Pod,
+    node: Node | None,
+    *,
+    is_spared: bool = False,
 ) -> Reasons:
-    """The same, for a pod whose node was read already."""
+    """The same, for a pod whose node was read already. One that ``is_spared`` needs no room."""
     reasons = (*drawn.reasons(pod), *drawn.node_reasons(pod, node))
-    if reasons or node is None or drawn.rules.facts.keeps_pod:
+    if reasons or is_spared or node is None or drawn.rules.facts.keeps_pod:
         return reasons
     return read_replacement_reasons(reads, pod, node)
 

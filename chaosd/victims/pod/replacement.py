@@ -5,9 +5,9 @@ The rule is that of a drain, except that the pod's own node may take it too. An 
 """
 
 from collections.abc import Sequence
-from functools import partial
+from functools import cache, partial
 
-from chaosd.api_client.cluster import ClusterClient
+from chaosd.api_client.cluster import MAX_WAITING_PODS, ClusterClient
 from chaosd.calls import Forbidden
 from chaosd.k8s.nodes import Node, index_nodes
 from chaosd.k8s.placed_pods import PlacedPod
@@ -41,16 +41,30 @@ def read_replacement_reasons(
     placed = reads.pod(pod.namespace, pod.name, into=PlacedPod)
     if not isinstance(placed, PlacedPod):
         return (Reason(Code.GONE, "the pod is gone"),)
-    if isinstance(Room([node], partial(pods_on, reads), waiting).find(placed), Node):
+    if is_open and not _may_lose_own_room(reads, placed, node, waiting):
         return ()
     why = _read_why_others_refuse(reads, placed, max_nodes)
     if why is None:
         return ()
     state = "is cordoned" if node.spec.unschedulable else "has labels or taints that keep it off"
     if is_open:
-        state = "would give its room to a Pending pod"
+        state = "may give its room to a Pending pod"
     detail = f"no node can take its replacement now: {node.name} {state}, and {why}"
     return (Reason(Code.NO_CAPACITY, detail),)
+
+
+def _may_lose_own_room(
+    reads: ClusterClient, pod: PlacedPod, node: Node, waiting: Sequence[PlacedPod]
+) -> bool:
+    """Whether a waiting pod may get the room that this pod leaves on its node."""
+    # The list is cut off, and a tenant could hide the pod that matters behind others.
+    if len(waiting) >= MAX_WAITING_PODS:
+        return True
+    read_pods = cache(partial(pods_on, reads))
+    if isinstance(Room([node], read_pods, waiting).find(pod), Node):
+        return False
+    # If it doesn't fit where it runs, it needs something that only its own scheduler counts.
+    return isinstance(Room([node], read_pods).find(pod), Node)
 
 
 def _read_why_others_refuse(reads: ClusterClient, pod: PlacedPod, max_nodes: int) -> str | None:

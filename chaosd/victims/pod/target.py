@@ -148,11 +148,12 @@ class PodTarget(Target):
         bypasses = policy.pdb is BudgetMode.BYPASS
         budgets = () if bypasses else read_budgets(self._reads, scope, key.namespace)
         node = read_node(self._reads, drawn, pod)
+        over_budget = drawn.roles.budget_reasons(pod, budgets)
         reasons = (
             *drawn.shared(),
-            *read_placed_pod_reasons(self._reads, drawn, pod, node),
+            *read_placed_pod_reasons(self._reads, drawn, pod, node, is_spared=bool(over_budget)),
             *read_witness_pod_reasons(self._reads, pod),
-            *drawn.roles.budget_reasons(pod, budgets),
+            *over_budget,
             *container_reasons,
         )
         if reasons:

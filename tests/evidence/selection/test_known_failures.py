@@ -17,15 +17,16 @@ from tests.evidence.sparing import open_failures
 from tests.support.tables import named_rows
 
 
-def test_the_newest_failure_is_open_in_whatever_order_the_kills_come() -> None:
+def test_the_newest_failure_of_each_harm_is_open_in_whatever_order_the_kills_come() -> None:
     kills = checked(14, KEPT), kill(13, None), checked(12, DOWN)
     summary = (
         "did not survive the eviction on 3 December: 198 of 240 test connections to"
         " Service web failed, over 20 s"
     )
+    (stayed_down,) = open_failures(kills[1:2])[WEB, Action.EVICT]
     for order in permutations(kills):
         assert open_failures(order) == {
-            (WEB, Action.EVICT): Failure(kills[2].at, OLD, summary, "web")
+            (WEB, Action.EVICT): [Failure(kills[2].at, OLD, summary, "web"), stayed_down]
         }
 
 
@@ -68,7 +69,7 @@ def test_a_drain_blames_only_the_workloads_whose_own_check_failed(seconds: int |
         shown=Shown(checks={WEB: DOWN, API: KEPT}),
     )
     failures = open_failures([drain])
-    assert failures[WEB, Action.DRAIN].revision.setup == DOWN.setup
+    assert failures[WEB, Action.DRAIN][0].revision.setup == DOWN.setup
     assert (API, Action.DRAIN) not in failures
 
 

@@ -11,6 +11,7 @@ from chaosd.ledger.ledger import UNKNOWN
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.metrics.rows import MAX_ROWS, Table
+from tests.evidence.kills import DOWN
 from tests.evidence.stuck import SENDS, froze
 from tests.history.kills import over
 from tests.ledger.ledgers import NOW, WEB
@@ -85,6 +86,14 @@ def test_a_stuck_caller_is_named_only_if_it_has_opted_in() -> None:
         series = gauges([WEB, caller], [replace(froze(1, stayed, workload=WEB), at=NOW)])
         assert (name in str(series)) is is_named
         assert series["services"]["needsFix",] == 1
+
+
+def test_a_failure_does_not_name_a_caller_that_has_not_opted_in() -> None:
+    caller = "payroll/Deployment/salaries"
+    stayed = replace(SENDS, workload=caller, has_opted_in=False)
+    series = gauges([WEB, caller], [replace(froze(1, stayed, workload=WEB, check=DOWN), at=NOW)])
+    assert "198 of 240" in str(series["workload_weakness"])
+    assert "salaries" not in str(series)
 
 
 def test_weaknesses_are_capped_but_all_count_for_their_owner() -> None:
