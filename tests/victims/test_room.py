@@ -121,13 +121,15 @@ def add_unschedulable(cluster, count):
         cluster.add("pods", {"metadata": metadata, "spec": spec, "status": {"phase": "Pending"}})
 
 
-def test_a_flood_of_pending_pods_hides_none_that_would_get_the_room():
+@pytest.mark.parametrize("count", [0, MAX_WAITING_PODS])
+def test_a_flood_of_pending_pods_hides_none_that_would_get_the_room(count):
     def fill(cluster):
         add_web(cluster, BIG)
         add_other(cluster, BIG)
-        add_unschedulable(cluster, MAX_WAITING_PODS)
+        add_unschedulable(cluster, count)
 
-    assert lacks_room(fill, "evict")
+    reasons = Scene(configured(policy("pods")), fill).leader().attempt(policy="pods").reasons
+    assert "may give its room to a Pending pod" in str(reasons)
 
 
 def test_a_resource_that_no_node_lists_does_not_make_a_pending_pod_a_rival():
@@ -135,4 +137,4 @@ def test_a_resource_that_no_node_lists_does_not_make_a_pending_pod_a_rival():
         add_web(cluster, {"resources": {"limits": {"nvidia.com/gpumem": "1"}}})
         add_unschedulable(cluster, 1)
 
-    assert not lacks_room(fill, "evict")
+    assert not Scene(configured(policy("pods")), fill).leader().attempt(policy="pods").reasons
