@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from chaosd import duration
 from chaosd.actions import facts_of_policy
-from chaosd.config.model import Action, BudgetMode
+from chaosd.config.model import BudgetMode
 from chaosd.k8s.meta import SYSTEM_NAMESPACE, Texts, WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.selector import Requirement, Selector
@@ -166,7 +166,7 @@ class Filter:
         is_named = workload.namespace in self.select.namespaces
         policy = self.policy
         is_forced = policy.grace_period_seconds is not None or policy.pdb is BudgetMode.BYPASS
-        if has_own_label and is_named and policy.action is Action.EVICT and not is_forced:
+        if has_own_label and is_named and facts_of_policy(policy).removes_pod and not is_forced:
             return ()
         return (Reason(Code.CRITICAL_PRIORITY, f"its priority class is {name}"),)
 

@@ -194,7 +194,9 @@ def expect_few_reads(asked: list[str]) -> None:
     assert len(asked) == len(set(asked))
     history = [path for path in asked if "/configmaps/chaosd-history-" in path]
     assert len(history) <= 7
-    assert 1 < len(asked) - len(history) <= 10
+    waiting = [path for path in asked if path.startswith("/api/v1/pods?")]
+    assert len(waiting) <= 1  # the Pending pods, which may take a victim's room
+    assert 1 < len(asked) - len(history) - len(waiting) <= 10
 
 
 def test_explaining_many_pods_checks_twenty_and_reads_nothing_twice(crowd: Served) -> None:

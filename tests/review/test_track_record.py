@@ -68,7 +68,7 @@ def test_a_failure_is_dated_in_the_present_time_zone():
     for zone, day in (("UTC", today - timedelta(days=1)), ("Pacific/Kiritimati", today)):
         configuration = Configuration(windows=Windows(zone), policies=(EVICT,))
         record = records.of(EVICT, Ledger(), configuration)
-        failure = record.sparing.failures[WEB, FailureKind.EVICT]
+        (failure,) = record.sparing.failures[WEB, FailureKind.EVICT]
         assert f" on {day.day} {day:%B}" in failure.summary
 
 
@@ -153,7 +153,7 @@ def test_the_policies_of_a_question_share_one_judgment_until_the_ledger_changes(
         for name in ("first", "second")
     )
     assert {name for name, _ in first} == {WEB, f"{WEB}-admin"}
-    assert second is first
+    assert all(second[key][0] is failure for key, (failure,) in first.items())
     forgiven = Ledger(forgiven={workload_hash(WEB): int(scene.now().timestamp())})
     later = records.of(EVICT, forgiven, CONFIGURATION).sparing.failures
     assert {name for name, _ in later} == {f"{WEB}-admin"}

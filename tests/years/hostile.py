@@ -569,6 +569,11 @@ class _Writer:
         wild = {"type": ODD, "rollingUpdate": {"maxSurge": ODD, "maxUnavailable": ODD}}
         strategy = Field("spec.strategy", [*strategies, {"type": "Recreate"}], [wild])
         yield from _of(["Deployment", "Rollout", "DeploymentConfig"], strategy)
+        replacing = [{"type": "OnDelete"}, {"rollingUpdate": {"maxUnavailable": "100%"}}]
+        updates = Field("spec.updateStrategy", replacing, [wild, {"type": "Recreate"}])
+        yield from _of(["StatefulSet", "DaemonSet"], updates)
+        surging = {"rollingUpdate": {"maxSurge": "100%", "maxUnavailable": 0}}
+        yield from _of(["DaemonSet"], Field("spec.updateStrategy", [surging]))
         storage = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}
         claims = self.many(lambda number: {"metadata": {"name": f"c{number}"}, "spec": storage})
         yield from _of(["StatefulSet"], Field("spec.volumeClaimTemplates", [claims]))
@@ -731,11 +736,14 @@ NOT_WRITABLE: Mapping[str, str] = {
     r"(against|knownAs|unseen)(\..*)?": "chaosd sets it, and the API server drops unknown fields",
     r"broken|keptForBroken": "chaosd sets it on a budget that it has read",
     r".*\.(requests|overhead|allocatedResources)\.pods": "only a node has this resource",
+    r"spec\.(priority|preemptionPolicy)": "admission copies it from the priority class",
+    r"status\.nominatedNodeName": "the scheduler sets it",
     r"spec\.(overhead\..*|(priority|runtime)ClassName)": "admission checks it against a class",
     r".*Probe\.(grpc\.(host|path|scheme|httpHeaders.*)|httpGet\.service)": "this check has none",
     r".*Probe\.tcpSocket\.(path|scheme|httpHeaders.*|service)": "this check has none",
     r"spec\.jobTemplate\.spec\.(jobTemplate|minReady|replicas|selector).*": "a Job has none",
-    r"spec\.jobTemplate\.spec\.(strategy|volumeClaim|workloadRef).*": "a Job has none",
+    r"spec\.jobTemplate\.spec\.(strategy|updateStrategy).*": "a Job has none",
+    r"spec\.jobTemplate\.spec\.(volumeClaim|workloadRef).*": "a Job has none",
     r"spec\.scaleTargetRef\.scaleDown": "only a Rollout's reference has it",
 }
 """Why the fields whose paths match have no values of their own."""
