@@ -742,7 +742,7 @@ class Code(OpenEnum):
             Table.WORKLOAD: (
                 "The priority class is `system-cluster-critical` or `system-node-critical`. `evict`"
                 " ignores that if the workload has its own opt-in label, and `select.namespaces`"
-                " names its namespace in full."
+                " names its namespace in full, but not with `gracePeriodSeconds` or `pdb: bypass`."
             ),
         },
     )

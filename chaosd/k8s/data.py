@@ -6,10 +6,11 @@ from collections.abc import Collection, Iterable
 from chaosd.k8s.mesh import mesh_sidecars
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Container, Pod
-from chaosd.k8s.programs import STORE_COMMANDS, Trait, is_store_image, names_with
+from chaosd.k8s.programs import STORE_COMMANDS, is_store_image
 from chaosd.k8s.roles import names_of
 
-_STORES = names_with(Trait.STORE)
+_CACHE = "memcached"
+"""No restart keeps its data, and no claim would help."""
 _SCRATCH_PATH = re.compile(r"/+(tmp|run|dev/shm|var/(tmp|run|cache))(/|$)")
 
 
@@ -62,14 +63,14 @@ def has_data_in_pod(workload: WorkloadKey, pod: Pod, injected: Collection[str] =
 
 
 def _is_store(container: Container) -> bool:
-    names = names_of(container)
-    if "memcached" in names:  # no restart keeps its cache, and no claim would help
-        return False
     program = next(iter(container.command_line), "").rpartition("/")[2]
-    return program in STORE_COMMANDS or any(map(is_store_image, names))
+    return (program in STORE_COMMANDS and program != _CACHE) or _names_store(names_of(container))
 
 
 def _may_be_store(container: Container) -> bool:
-    """Whether it is a store, or its image has the name of one in it, as ``mssql/server`` does."""
-    words = re.split("[/-]", container.image.partition("@")[0].rsplit(":", 1)[0])
-    return _is_store(container) or not _STORES.isdisjoint(words)
+    """Whether it is a store, or its image is in the folder of one, as ``mssql/server`` is."""
+    return _is_store(container) or _names_store(container.image.split("/")[:-1])
+
+
+def _names_store(names: Iterable[str]) -> bool:
+    return any(is_store_image(name) and not name.startswith(_CACHE) for name in names)

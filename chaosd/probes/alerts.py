@@ -10,7 +10,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from chaosd.calls import Answered, AnswerTooLarge, CallFailed, Forbidden, Unanswered
-from chaosd.config.model import Alertmanager, Prometheus
+from chaosd.config.model import DEFAULT_ALERTS, Alertmanager, Prometheus
 from chaosd.http import MAX_BODY_BYTES, UNREADABLE, Client, Deadline, printable_line, url_origin
 from chaosd.probes.judge import NOT_OF_A_TENANT, AlertQuestion, Series, State, evaluate_alerts
 from chaosd.probes.matchers import (
@@ -44,6 +44,10 @@ _ONLY_OWN_RULES = (
 _NO_RULE_FITS = (
     "no alert could stop a kill: {matchers} fits none of your working rules in Prometheus. They"
     " have {labels}. Set prometheus.alerts to the labels of the alerts that should stop kills"
+)
+_BROKEN_RULE = (
+    "no alert could stop a kill: Prometheus can't evaluate the rule {name}, and no working rule is"
+    " serious. Fix that rule"
 )
 _JUST_STARTED = "Alertmanager has just started, and may not have all alerts until {until}"
 _NO_ALERTS = (
@@ -138,11 +142,14 @@ def _judge_rules(alerts: str, rules: Sequence[_Rule]) -> str | None:
         return _ONLY_OWN_RULES
     if may_fit_a_rule(matchers, working):
         return None
-    # Matchers that only leave alerts out, as the default does, can't miss by a misspelling. If they
-    # fit no broken rule either, all rules are known to be mild.
-    every_rule = rules_that_count(matchers, [rule.all_labels for rule in rules])
-    only_leave_out = all(matcher.operator.startswith("!") for matcher in matchers)
-    if only_leave_out and not may_fit_a_rule(matchers, every_rule):
+    broken = rules_that_count(matchers, [rule.all_labels for rule in rules if rule.health == "err"])
+    if serious := next((rule for rule in broken if may_fit_a_rule(matchers, [rule])), None):
+        return _BROKEN_RULE.format(name=printable_line(serious["alertname"]))
+    # The default can't be misspelled, also with standing alerts left out by name. If it fits no
+    # rule, all of them are known to be mild.
+    added = matchers[len(parse_matchers(DEFAULT_ALERTS)) :]
+    only_left_out = all((it.label, it.operator) == ("alertname", "!=") for it in added)
+    if alerts.startswith(DEFAULT_ALERTS) and only_left_out:
         return None
     return _NO_RULE_FITS.format(matchers=alerts, labels=describe_labels(matchers, working))
 

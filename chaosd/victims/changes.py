@@ -103,7 +103,7 @@ class ChangedWorkloads(PodTarget):
         if reasons:
             return Examined(tuple(dict.fromkeys(reasons)))
         # Whatever changes, its controller may stop each pod, and later make a new one.
-        hit = Hit(workload, pods, Effect.STOPS_GRACEFULLY, is_replaced=True)
+        hit = Hit(workload, pods, Effect.STOPS_GRACEFULLY, is_replaced=True, asks_witness=False)
         if harms := foresee_harms(scope, [hit], (), {}):
             return Examined(harms)
         manifest = self._reads.manifest(key)

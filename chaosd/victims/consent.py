@@ -8,7 +8,7 @@ etcd cluster has a guard of its own, and needs no consent. The draw, the last ch
 all ask here. What a witness then allows is in :mod:`chaosd.victims.witness.claims`.
 """
 
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 
 import msgspec
 
@@ -51,7 +51,7 @@ _MAX_WORKERS_NAMED = 3
 
 
 def foresee_harms(
-    scope: Scope, hits: Iterable[Hit], witnessed: Container[str], workers: Mapping[str, str]
+    scope: Scope, hits: Sequence[Hit], witnessed: Container[str], workers: Mapping[str, str]
 ) -> Reasons:
     """Return a reason for each loss of data or jobs that the hits could cause without consent.
 
@@ -78,8 +78,9 @@ def foresee_harms(
             erased.append(str(key))
         elif hit.is_abrupt and keeps_data(key, hit.pods):
             (hurried if hit.is_hurried else interrupted).append(str(key))
+    other_way = ", or a witness" if all(hit.asks_witness for hit in hits) else ""
     data = [
-        _data_loss_reason(sorted(set(names)), text)
+        _data_loss_reason(sorted(set(names)), text, other_way)
         for names, text in (
             (erased, _ERASED),
             (
@@ -122,10 +123,10 @@ def may_lose_jobs(scope: Scope, hit: Hit, witnessed: Container[str]) -> bool:
     )
 
 
-def _data_loss_reason(names: Sequence[str], text: str) -> Reason:
+def _data_loss_reason(names: Sequence[str], text: str, other_way: str) -> Reason:
     """``text`` has a place for the workloads, and ends with the subject of "needs"."""
     harm = text.replace("{}", f"{listed(names)} {'keeps' if len(names) == 1 else 'keep'}")
-    detail = f"{harm} needs {_annotation(ALLOW_DATA_LOSS, names)}, or a witness"
+    detail = f"{harm} needs {_annotation(ALLOW_DATA_LOSS, names)}{other_way}"
     return Reason(Code.DATA_LOSS_NOT_ALLOWED, detail)
 
 
@@ -212,11 +213,9 @@ def _allows(workload: Workload | None, key: str) -> bool:
 
 def _is_guarded(scope: Scope, hit: Hit, witnessed: Container[str]) -> bool:
     """Whether a witness or the guard of etcd decides what the workload can take."""
-    return (
-        str(hit.workload.key) in witnessed
-        or named_witness(hit.workload, hit.pods) is not None
-        or _is_declared_etcd(scope, hit.pods)
-    )
+    key = str(hit.workload.key)
+    has_witness = key in witnessed or named_witness(hit.workload, hit.pods) is not None
+    return (has_witness and hit.asks_witness) or _is_declared_etcd(scope, hit.pods)
 
 
 def _is_declared_etcd(scope: Scope, pods: Sequence[Pod]) -> bool:

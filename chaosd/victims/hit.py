@@ -38,6 +38,8 @@ class Hit(Struct, frozen=True):
     """Whether a drain moves those pods, so that none goes down with its machine."""
     container: str | None = None
     """The only container that is hit, if the others run on."""
+    asks_witness: bool = True
+    """Whether the action asks a witness first. Only then can one stand in for consent."""
 
     @classmethod
     def of(

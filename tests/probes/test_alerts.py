@@ -201,6 +201,7 @@ def test_a_long_list_of_rules_is_read() -> None:
         ("err", model.DEFAULT_ALERTS, State.UNKNOWN),
         ("ok", f'{model.DEFAULT_ALERTS}, alertname!="Down"', State.HOLDS),
         ("ok", f'{model.DEFAULT_ALERTS}, alertname="Dwon"', State.UNKNOWN),
+        ("ok", 'severity!~"none|page"', State.UNKNOWN),
     ],
 )
 def test_a_heartbeat_does_not_stand_in_for_a_broken_serious_rule(health, alerts, state):

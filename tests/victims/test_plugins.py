@@ -456,10 +456,13 @@ def test_an_error_in_its_permissions_does_not_stop_the_daemon_from_starting() ->
     assert "leases.coordination.k8s.io" in {need.resource for need in known.needs(struck())}
 
 
-def test_it_does_not_erase_a_store_without_a_claim() -> None:
+@pytest.mark.parametrize("annotations", [{}, {"chaosd.io/witness": "db-witness"}])
+def test_it_does_not_erase_a_store_without_a_claim(annotations) -> None:
     def fill(cluster: Cluster) -> None:
         redis = {"image": "redis:8"}
         scenarios.stateful_set(cluster, "shop", "db", 3, opt_in=True, container=redis)
+        with cluster.edit("statefulsets.apps", "shop", "db") as item:
+            item["metadata"].setdefault("annotations", {}).update(annotations)
         scenarios.settle(cluster)
 
     scene = Scene(struck(), fill=fill)
@@ -467,4 +470,5 @@ def test_it_does_not_erase_a_store_without_a_claim() -> None:
     ending = installed(scene.leader()).attempt()
     scene.run(60)
     assert "allow-data-loss" in str(ending.reasons)
+    assert "witness" not in str(ending.reasons)
     assert [pod["metadata"]["uid"] for pod in scene.cluster.all("pods")] == before

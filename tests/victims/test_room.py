@@ -138,3 +138,12 @@ def test_a_resource_that_no_node_lists_does_not_make_a_pending_pod_a_rival():
         add_unschedulable(cluster, 1)
 
     assert not Scene(configured(policy("pods")), fill).leader().attempt(policy="pods").reasons
+
+
+def test_a_resource_that_no_node_lists_hides_no_rival():
+    def fill(cluster):
+        add_web(cluster, {"resources": {**BIG["resources"], "limits": {"nvidia.com/gpumem": "1"}}})
+        add_other(cluster, BIG)
+
+    reasons = Scene(configured(policy("pods")), fill).leader().attempt(policy="pods").reasons
+    assert "may give its room to a Pending pod" in str(reasons)

@@ -51,7 +51,8 @@ class Failure(Struct, frozen=True):
     @property
     def harm(self) -> tuple[bool, ...]:
         """Equal for failures of one kind that the same policies would repeat."""
-        return self.has_recovered, self.took_several, self.without_drain, self.has_hung_caller
+        how = self.took_several, self.without_drain, self.fix_place is FixPlace.CLUSTER
+        return *how, self.has_recovered, self.has_hung_caller
 
     @property
     def awaits_release(self) -> bool:

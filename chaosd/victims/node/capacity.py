@@ -80,6 +80,10 @@ class Room:
         detail = f"{pod}, which requests {requests}, would not fit elsewhere: {why}"
         return Reason(Code.NO_CAPACITY, detail)
 
+    def has_rival(self, pod: PlacedPod, node: Node) -> bool:
+        """Whether a waiting pod would get any room on ``node``, the pod's own, before it."""
+        return self._count_used(node, pod) != self._used[node.name] - pod.needs
+
     def take(self, pod: PlacedPod, node: Node) -> None:
         """Reserve room for a pod on the node that :meth:`find` returned."""
         self._used[node.name].update(pod.needs)

@@ -5,7 +5,7 @@ The rule is that of a drain, except that the pod's own node may take it too. An 
 """
 
 from collections.abc import Sequence
-from functools import cache, partial
+from functools import partial
 
 from chaosd.api_client.cluster import MAX_WAITING_PODS, ClusterClient
 from chaosd.calls import Forbidden
@@ -49,6 +49,8 @@ def read_replacement_reasons(
     state = "is cordoned" if node.spec.unschedulable else "has labels or taints that keep it off"
     if is_open:
         state = "may give its room to a Pending pod"
+        if len(waiting) >= MAX_WAITING_PODS:
+            state += f" (there are {MAX_WAITING_PODS} or more, too many to check)"
     detail = f"no node can take its replacement now: {node.name} {state}, and {why}"
     return (Reason(Code.NO_CAPACITY, detail),)
 
@@ -60,11 +62,9 @@ def _may_lose_own_room(
     # The list is cut off, and a tenant could hide the pod that matters behind others.
     if len(waiting) >= MAX_WAITING_PODS:
         return True
-    read_pods = cache(partial(pods_on, reads))
-    if isinstance(Room([node], read_pods, waiting).find(pod), Node):
-        return False
-    # If it doesn't fit where it runs, it needs something that only its own scheduler counts.
-    return isinstance(Room([node], read_pods).find(pod), Node)
+    room = Room([node], partial(pods_on, reads), waiting)
+    # Without a rival it gets its room back, even if it needs something that the node doesn't list.
+    return room.has_rival(pod, node) and not isinstance(room.find(pod), Node)
 
 
 def _read_why_others_refuse(reads: ClusterClient, pod: PlacedPod, max_nodes: int) -> str | None:
