@@ -9,9 +9,12 @@ from pathlib import Path
 
 
 @contextmanager
-def started(folder: Path, *options: str) -> Iterator[subprocess.Popen[str]]:
+def started(
+    folder: Path, *options: str, opening: list[str] | None = None
+) -> Iterator[subprocess.Popen[str]]:
     """The sandbox in a process of its own, with its temporary files in ``folder``; it runs.
 
+    ``opening`` gets the lines that were read meanwhile.
     The proxy that doesn't answer is no matter, since loopback is never reached through one.
     """
     process = subprocess.Popen(
@@ -28,7 +31,10 @@ def started(folder: Path, *options: str) -> Iterator[subprocess.Popen[str]]:
     )
     assert process.stdout is not None
     try:
-        assert any("kubeconfig " in line for line in process.stdout)
+        lines = [] if opening is None else opening
+        while not (lines and "kubeconfig " in lines[-1]):
+            lines.append(process.stdout.readline())
+            assert lines[-1], lines
         assert [*folder.iterdir()] != []
         yield process
     finally:

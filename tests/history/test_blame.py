@@ -94,25 +94,34 @@ def test_kills_can_be_looked_up_months_later() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("trouble", ["forbidden", "lost", "deleted"])
-def test_a_failing_history_does_not_stop_kills(trouble: str) -> None:
-    """Kills go on, and what is missing is said."""
+@pytest.mark.parametrize("fault", [{"do": "status", "status": 403}, {"do": "lost"}])
+def test_kills_wait_for_a_failing_history_and_none_is_lost(fault) -> None:
     scene = struck(on.shop, workload=on.WEB)
-    path = f"/configmaps/{NAMES[0].removesuffix('0')}"
-    if trouble == "forbidden":
-        scene.fault(do="status", status=403, path=path, count=10**6)
-    elif trouble == "lost":
-        scene.fault(do="lost", path=path, count=10**6)
+    scene.fault(**fault, path=f"/configmaps/{NAMES[0].removesuffix('0')}", count=10**6)
     scene.run(1200)
     scene.clock.advance(timedelta(hours=30).total_seconds())
     scene.run(1200)
     process = scene.processes[0]
-    assert bool(process.tape.failures) is (trouble != "deleted")
+    assert process.tape.failures
+    assert process.attempt(scene.now()).result == "skipped"
     scene.sandbox.api.faults.clear()
-    if trouble == "deleted":
-        for name in NAMES:
-            if scene.cluster.get("configmaps", NAMESPACE, name):
-                scene.cluster.remove("configmaps", NAMESPACE, name)
+    scene.run(1200)
+    assert len([*process.context.history.kills(pytest.fail)]) == 1
+    assert process.attempt(scene.now()).result == "killed"
+
+
+@pytest.mark.slow
+def test_a_deleted_history_does_not_stop_kills() -> None:
+    """Kills go on, and what is missing is said."""
+    scene = struck(on.shop, workload=on.WEB)
+    scene.run(1200)
+    scene.clock.advance(timedelta(hours=30).total_seconds())
+    scene.run(1200)
+    process = scene.processes[0]
+    assert not process.tape.failures
+    for name in NAMES:
+        if scene.cluster.get("configmaps", NAMESPACE, name):
+            scene.cluster.remove("configmaps", NAMESPACE, name)
     assert process.attempt(scene.now()).result == "killed"
     lines = told(scene.process("b"), "shop/Deployment/api", "48h")
     assert any("missing" in line or "begins" in line for line in lines)

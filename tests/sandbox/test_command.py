@@ -3,6 +3,7 @@
 import re
 import socket
 import sys
+from itertools import chain
 from pathlib import Path
 
 import pytest
@@ -70,10 +71,13 @@ def test_a_member_that_never_starts_is_reported_with_its_output(tmp_path: Path) 
     """Once; and the sandbox goes on until it is ended."""
     text = 'echo "etcd Version: 0"; echo "no such flag: $1"; exit 1'
     program = script(tmp_path / "etcd", text)
-    with started(tmp_path, "--scenario=etcd", f"--etcd={program}", "--speed=20") as process:
+    options = "--scenario=etcd", f"--etcd={program}", "--speed=20"
+    opening = []  # on a busy machine, the members fail before the daemon has started
+    with started(tmp_path, *options, opening=opening) as process:
         assert process.stdout is not None
-        assert any("keeps exiting before it is healthy" in line for line in process.stdout)
-        assert any("no such flag: --name=etcd-" in line for line in process.stdout)
+        lines = chain(opening, process.stdout)
+        assert any("keeps exiting before it is healthy" in line for line in lines)
+        assert any("no such flag: --name=etcd-" in line for line in lines)
         process.terminate()
         assert "keeps exiting" not in process.stdout.read()
         assert process.wait(PATIENCE) == 0

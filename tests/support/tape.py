@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any
 
+from chaosd.evidence.traffic_findings import with_traffic_findings
 from chaosd.kill.log_events import log_line_of
 from chaosd.outputs.status import current_status
 from chaosd.reasons import Reasons
@@ -58,7 +59,7 @@ class Tape:
         self.lines.append(f"{intent.id} {what} {fields}")
 
     def showed(self, intent: Any, part: Any) -> None:
-        event, fields = log_line_of(part)
+        event, fields = log_line_of(with_traffic_findings(part, intent.workload))
         self.stepped(intent, event, **fields)
 
     def settled(self, intent: Any) -> None:

@@ -28,6 +28,7 @@ class YearOfPartialDrains(Year):
     def __init__(self, seed: int, folder: Path) -> None:
         self._moved: dict[str, set[str]] = {}  # by node, since its taint
         self._barred: dict[str, tuple[datetime, str]] = {}  # by workload: since when, and by what
+        self._first_act = seed  # a short run has only two or three drains
         super().__init__(seed, folder)
         self._schedules = {"nodes": Schedule("", 15, tuple(range(9, 17)))}
 
@@ -87,7 +88,7 @@ class YearOfPartialDrains(Year):
             "the other pods failed": lambda app: self._fail_others(app, node),
             "the policy became a full drain": lambda _: self._ask_for_full_drains(),
         }
-        what = [*acts][self.counts["interferences"] % len(acts)]
+        what = [*acts][(self._first_act + self.counts["interferences"]) % len(acts)]
         self.counts.update(("interferences", what))
         self.tell(f"{app}: {what}")
         acts[what](app)

@@ -92,6 +92,7 @@ policies:
     select: {minAge: 5m, names: "^(general|spot)-1$"}
     node: {pool: pool, minNodes: 2}
     hold: 10m
+    spareFailed: false # web fails its evictions
     deadline: 30m
     cooldown: 0s
 """
