@@ -156,7 +156,7 @@ spec:
         && variables.container.terminationMessagePath == "/dev/termination-log"
         && (!has(object.spec.dnsConfig)
         || !has(object.spec.dnsConfig.nameservers) && !has(object.spec.dnsConfig.searches))
-        {{- range list "affinity" "hostAliases" "hostUsers" "hostname" "hostnameOverride" "os" "overhead" "readinessGates" "runtimeClassName" "schedulingGates" "schedulingGroup" "setHostnameAsFQDN" "shareProcessNamespace" "subdomain" "topologySpreadConstraints" "workloadRef" }}
+        {{- range list "affinity" "evictionResponders" "hostAliases" "hostUsers" "hostname" "hostnameOverride" "os" "overhead" "readinessGates" "runtimeClassName" "schedulingGates" "schedulingGroup" "setHostnameAsFQDN" "shareProcessNamespace" "subdomain" "topologySpreadConstraints" "workloadRef" }}
         && !has(dyn(object.spec).{{ . }})
         {{- end }}
         {{- range list "ports" "stdin" "stdinOnce" "tty" "volumeDevices" "volumeMounts" }}
