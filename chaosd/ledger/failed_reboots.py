@@ -1,22 +1,34 @@
 """Finds the reboot that has shown that reboots don't work. Pure."""
 
+from itertools import takewhile
+
 from chaosd.ledger.ledger import NOT_STARTED, Intent, Ledger, StepAction, StepState, workload_hash
 
 
 def find_failed_reboot(ledger: Ledger) -> Intent | None:
-    """The newest reboot that was tried, if it failed and nobody has forgiven its node since."""
-    tried = filter(_has_tried_reboot, ledger.all_intents())
-    newest = max(tried, key=lambda intent: intent.reserved_at, default=None)
-    if newest is None or newest.machine_struck:
-        return None
-    forgiven_at = ledger.forgiven.get(workload_hash(newest.workload), 0)
-    return None if forgiven_at > newest.steps[-1].reserved_at.timestamp() else newest
+    """The newest reboot, if its helper could not start, or the one before it failed too.
+
+    A reboot doesn't count if somebody has forgiven its node since.
+    """
+    tried = sorted(filter(_has_tried_reboot, ledger.all_intents()), key=lambda it: it.reserved_at)
+    failed = [*takewhile(lambda intent: _has_failed(intent, ledger), reversed(tried))]
+    # One failure of another kind may be chance, such as a busy API server or a restart of chaosd.
+    return failed[0] if failed and (len(failed) > 1 or _could_not_start(failed[0])) else None
 
 
 def find_lasting_failure(ledger: Ledger) -> Intent | None:
     """That reboot, if its helper could not start. Any other cause may pass by itself."""
     failed = find_failed_reboot(ledger)
-    return failed if failed and failed.steps[-1].detail.startswith(NOT_STARTED) else None
+    return failed if failed and _could_not_start(failed) else None
+
+
+def _has_failed(intent: Intent, ledger: Ledger) -> bool:
+    forgiven_at = ledger.forgiven.get(workload_hash(intent.workload), 0)
+    return not intent.machine_struck and forgiven_at <= intent.steps[-1].reserved_at.timestamp()
+
+
+def _could_not_start(intent: Intent) -> bool:
+    return intent.steps[-1].detail.startswith(NOT_STARTED)
 
 
 def _has_tried_reboot(intent: Intent) -> bool:

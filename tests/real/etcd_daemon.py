@@ -27,7 +27,7 @@ policies:
   # Asked for by hand: their schedule is the 29th of February.
   - {name: leader, target: etcd, action: kill, member: leader, clusters: [main], cooldown: 1s,
      schedule: {cron: "0 0 29 2 *"}, deadline: 5m}
-  - {name: move, target: etcd, action: moveLeader, clusters: [main], cooldown: 1s,
+  - {name: move, target: etcd, action: moveLeader, clusters: [main], cooldown: 0s,
      schedule: {cron: "0 0 29 2 *"}, deadline: 5m}
 """
 

@@ -3,8 +3,6 @@
 from dataclasses import replace
 from datetime import timedelta
 
-import pytest
-
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.ledger.ledger import KEEP
 from chaosd.ledger.rules import note_forgiven, prune
@@ -50,13 +48,20 @@ def test_no_node_is_drained_until_the_helper_changes():
     assert taints(scene)
 
 
-@pytest.mark.parametrize("has_event", [True, False])
-def test_a_helper_that_could_not_start_is_remembered_until_it_is_forgiven(has_event):
-    """An unknown cause may have passed after a day."""
-    scene, _ = fail_reboot(has_event=has_event)
+def test_a_helper_that_could_not_start_is_remembered_until_it_is_forgiven():
+    scene, _ = fail_reboot()
     now = only(scene).closed_at
     scope = Scope(REBOOTS, REBOOTS.policies[0], now)
-    assert scope.with_ledger(scene.ledger()).failed_reboot
     later = prune(scene.ledger(), now + 7 * KEEP, KEEP)
-    assert bool(scope.with_ledger(later).failed_reboot) is has_event
+    assert scope.with_ledger(later).failed_reboot
     assert not scope.with_ledger(note_forgiven(later, "Node/n1", now)).failed_reboot
+
+
+def test_an_unknown_cause_stops_reboots_only_if_it_repeats_and_only_for_a_day():
+    scene, process = fail_reboot(has_event=False)
+    process.attempt(policy="nodes")
+    assert taints(scene)
+    scene.run(300)
+    assert Code.NO_HELPER in codes(process.attempt(policy="nodes"))
+    later = prune(scene.ledger(), scene.now() + 2 * KEEP, KEEP)
+    assert not Scope(REBOOTS, REBOOTS.policies[0], scene.now()).with_ledger(later).failed_reboot
