@@ -11,6 +11,8 @@ from chaosd.k8s.roles import names_of
 
 _CACHE = "memcached"
 """No restart keeps its data, and no claim would help."""
+_TOOLS = frozenset({"ui", "exporter", "operator", "client", "consumer", "producer"})
+"""Words that make an image a tool for the store that it names."""
 _SCRATCH_PATH = re.compile(r"/+(tmp|run|dev/shm|var/(tmp|run|cache))(/|$)")
 
 
@@ -68,8 +70,10 @@ def _is_store(container: Container) -> bool:
 
 
 def _may_be_store(container: Container) -> bool:
-    """Whether it is a store, or its image is in the folder of one, as ``mssql/server`` is."""
-    return _is_store(container) or _names_store(container.image.split("/")[:-1])
+    """Whether it is a store, or its image has the name of one in it, as ``cp-kafka`` does."""
+    *folders, name = container.image.partition("@")[0].split("/")
+    words = [*folders, *name.partition(":")[0].split("-")]
+    return _is_store(container) or (_names_store(words) and _TOOLS.isdisjoint(words))
 
 
 def _names_store(names: Iterable[str]) -> bool:

@@ -6,12 +6,13 @@ from chaosd.ledger.ledger import NOT_STARTED, Intent, Ledger, StepAction, StepSt
 
 
 def find_failed_reboot(ledger: Ledger) -> Intent | None:
-    """The newest reboot, if its helper could not start, or the one before it failed too.
+    """The newest reboot, if its helper could not start, or that helper's last try failed too.
 
     A reboot doesn't count if somebody has forgiven its node since.
     """
     tried = sorted(filter(_has_tried_reboot, ledger.all_intents()), key=lambda it: it.reserved_at)
-    failed = [*takewhile(lambda intent: _has_failed(intent, ledger), reversed(tried))]
+    alike = (intent for intent in reversed(tried) if intent.helper == tried[-1].helper)
+    failed = [*takewhile(lambda intent: _has_failed(intent, ledger), alike)]
     # One failure of another kind may be chance, such as a busy API server or a restart of chaosd.
     return failed[0] if failed and (len(failed) > 1 or _could_not_start(failed[0])) else None
 

@@ -143,7 +143,8 @@ def _judge_rules(alerts: str, rules: Sequence[_Rule]) -> str | None:
     if may_fit_a_rule(matchers, working):
         return None
     broken = rules_that_count(matchers, [rule.all_labels for rule in rules if rule.health == "err"])
-    if serious := next((rule for rule in broken if may_fit_a_rule(matchers, [rule])), None):
+    serious = next((rule for rule in broken if may_fit_a_rule(matchers, [*working, rule])), None)
+    if serious:
         return _BROKEN_RULE.format(name=printable_line(serious["alertname"]))
     # The default can't be misspelled, also with standing alerts left out by name. If it fits no
     # rule, all of them are known to be mild.

@@ -299,3 +299,18 @@ def test_a_reset_spares_a_node_with_a_young_pod(name, age, is_spared):
     scene.run(age)
     codes = {reason.code for reason in examine(scene, process, POLICIES[name], app)}
     assert (Code.TOO_YOUNG in codes) is is_spared
+
+
+@pytest.mark.parametrize(
+    ("image", "is_store"),
+    [
+        ("confluentinc/cp-kafka:8", True),
+        ("rhel9/postgresql-15", True),
+        ("registry.example:5000/mssql/server", True),
+        ("bitnami/redis-exporter:1", False),
+        ("acme/kafka-consumer", False),
+        ("memcached:1", False),
+    ],
+)
+def test_a_deployments_empty_dir_holds_data_only_if_its_image_is_a_store(image, is_store):
+    assert any(App(image=image, empty_dir_at="/var/lib/data").foresee("drain").values()) is is_store
