@@ -1233,7 +1233,8 @@ class Code(OpenEnum):
                 " gVisor or on Fargate."
             ),
             Table.NODE: (
-                "The last reboot failed, no helper is configured, or"
+                "The last helper couldn't start, two reboots in a row failed, no helper is"
+                " configured, or"
                 " [none could reboot it](platforms.md#what-chaosd-refuses)."
             ),
         },

@@ -72,8 +72,10 @@ def _is_store(container: Container) -> bool:
 def _may_be_store(container: Container) -> bool:
     """Whether it is a store, or its image has the name of one in it, as ``cp-kafka`` does."""
     *folders, name = container.image.partition("@")[0].split("/")
-    words = [*folders, *name.partition(":")[0].split("-")]
-    return _is_store(container) or (_names_store(words) and _TOOLS.isdisjoint(words))
+    words = name.partition(":")[0].split("-")
+    # Only its own name makes it a tool: an operator's folder also holds the stores that it runs.
+    is_tool = not _TOOLS.isdisjoint(words)
+    return _is_store(container) or (not is_tool and _names_store((*folders, *words)))
 
 
 def _names_store(names: Iterable[str]) -> bool:

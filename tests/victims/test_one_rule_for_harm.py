@@ -306,6 +306,7 @@ def test_a_reset_spares_a_node_with_a_young_pod(name, age, is_spared):
     [
         ("confluentinc/cp-kafka:8", True),
         ("rhel9/postgresql-15", True),
+        ("acme/operator/postgresql-15", True),
         ("registry.example:5000/mssql/server", True),
         ("bitnami/redis-exporter:1", False),
         ("acme/kafka-consumer", False),

@@ -27,15 +27,17 @@ def read_best_door(
     if plan.listed is None:
         return None
     try:
-        found = Search(api, plan, subject, pod, destination).find(plan.listed)
+        found_door = Search(api, plan, subject, pod, destination).find(plan.listed)
     except NotChecked as unchecked:
         return DoorResult(why=unchecked.why, cause=unchecked.cause)
-    if found is None:
+    if found_door is None:
         return None
-    door = found.door
+    door = found_door.door
     # Ten successes a second, for as long as a test can go on after the pod has ended.
     tries = [Sample(step / 10) for step in range(int(10 * MAX_TAIL_SECONDS))]
     observed = Observed(subject.replicas, tries, ended_at=0.0)
     # Unlike a real result, this one also says which URL and address would be called.
-    result = DoorResult(f"{door.route} ({door.url} at {door.address})", other=found.other_balancer)
+    result = DoorResult(
+        f"{door.route} ({door.url} at {door.address})", other=found_door.other_balancer
+    )
     return judge_tries(count_tries(result, observed), observed)
