@@ -2,6 +2,7 @@
 
 import os
 import sys
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -10,12 +11,21 @@ from pathlib import Path
 from typing import Annotated, Literal, NamedTuple
 
 import typer
+from msgspec.structs import replace
 
 from chaosd.calls import CallFailed
 from chaosd.cli import scans
 from chaosd.cli.fitting import Fields, choose_fitting
 from chaosd.cli.options import AllNamespaces, not_empty
-from chaosd.cli.output import EXIT_FAILURE, InvalidConfigError, UsageError, print_json, print_page
+from chaosd.cli.output import (
+    EXIT_FAILURE,
+    EXIT_USAGE,
+    InvalidConfigError,
+    UsageError,
+    print_json,
+    print_page,
+    print_problems,
+)
 from chaosd.cli.session import Session, command
 from chaosd.findings import Coverage, Finding
 from chaosd.ledger.ledger import Ledger
@@ -25,7 +35,7 @@ from chaosd.risks.baseline import Comparison, KnownFinding, compare, existing_fi
 from chaosd.risks.files.documents import Unreadable
 from chaosd.risks.files.file_scan import CannotScan, scan_sources
 from chaosd.risks.files.files import read_file
-from chaosd.risks.files.folders import InvalidFile, Source, read_sources
+from chaosd.risks.files.folders import InvalidFiles, Source, read_sources
 from chaosd.risks.rules import RULES
 from chaosd.risks.scan import Reader, count_findings, format_remedy, scan_cluster
 lazy from chaosd.cli.zones import forecast_zones
@@ -130,7 +140,7 @@ def risks(  # noqa: PLR0913, PLR0917 - one for each option
     if output == "sarif" and not file:
         raise UsageError("SARIF points at lines in files, so name the manifests with --file")
     known = _read_baseline(baseline) if baseline else None
-    needs_all = rule or verbose or baseline or output != "text"
+    needs_all = file or rule or verbose or baseline or output != "text"
     selection = _Selection(rule, inf if needs_all else _MAX_DETAILED_FINDINGS)
     if file:
         scan = _scan_files(file, selection, namespace, owner_label, with_fields=output == "sarif")
@@ -200,8 +210,10 @@ def _scan_files(
         findings, coverage, environments, unread = scan_sources(
             sources, namespace, owner_label, now, with_fields=with_fields
         )
-    except InvalidFile as error:
-        raise InvalidConfigError(error.file, error.problems) from None
+    except InvalidFiles as error:
+        for file, problems in error.problems.items():
+            print_problems(InvalidConfigError(file, problems))
+        raise typer.Exit(EXIT_USAGE) from None
     except CannotScan as error:
         raise UsageError(str(error)) from None
     places = {place for entry in sources for _, place in entry.contents.objects}
@@ -263,9 +275,10 @@ def _print_document(session: Session, scan: _Scan, comparison: Comparison | None
 def _print_text(scan: _Scan, comparison: Comparison | None, *, show_all: bool) -> None:
     counts = scan.counts
     shown = scan.findings
+    most = _MAX_DETAILED_NEW_FINDINGS if comparison else _MAX_DETAILED_FINDINGS
     if comparison:
-        most = inf if show_all else _MAX_DETAILED_NEW_FINDINGS
-        counts, shown, _ = count_findings(comparison.new, most)
+        counts, shown, _ = count_findings(comparison.new, inf)
+    shown, copies = _merge_copies(shown, inf if show_all else most)
     skipped_rules: dict[str, list[str]] = {}
     for rule, why in scan.coverage.skipped_rules.items():
         skipped_rules.setdefault(why, []).append(rule)
@@ -273,6 +286,7 @@ def _print_text(scan: _Scan, comparison: Comparison | None, *, show_all: bool) -
         "scan": scan,
         "counts": {name: count for name, count in counts.items() if count},
         "findings": shown,
+        "copies": copies,
         "comparison": comparison,
         "skipped_rules": skipped_rules,
         "unread": scan.unread if scan.files is None else [],
@@ -282,6 +296,29 @@ def _print_text(scan: _Scan, comparison: Comparison | None, *, show_all: bool) -
     if scan.files is None and not (comparison or show_all):
         fields = choose_fitting("risks.txt", scan.now, "UTC", _shorten(fields))
     print_page("risks.txt", scan.now, "UTC", fields)
+
+
+def _merge_copies(findings: list[Finding], most: float) -> tuple[list[Finding], Counter[str]]:
+    """Keep ``most`` findings of each rule. One that several files share gets all their places.
+
+    Also returns how many copies of each rule were merged into those.
+    """
+    places: dict[str, list[str]] = {}
+    firsts = []
+    for finding in findings:
+        same = places.setdefault(_without_place(finding), [])
+        firsts += [] if same else [finding]
+        same.append(finding.place)
+    merged, copies = [], Counter[str]()
+    for finding in count_findings(firsts, most)[1]:
+        same = places[_without_place(finding)]
+        merged.append(replace(finding, place=", ".join(filter(None, same))))
+        copies[finding.rule] += len(same) - 1
+    return merged, copies
+
+
+def _without_place(finding: Finding) -> str:
+    return repr(replace(finding, place=""))
 
 
 def _shorten(fields: Fields) -> Iterator[Fields]:

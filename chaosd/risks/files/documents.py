@@ -21,6 +21,8 @@ from chaosd.risks.files.scalars import NUMBER_STARTS, WORDS, read_scalar
 
 MAX_BYTES = 1024**3
 """The largest file."""
+CHUNK = 1024**2
+"""How much of a file is read at once."""
 MAX_DEPTH = 200
 """How deeply maps and lists may be nested."""
 MAX_ALIAS_GROWTH = 10
@@ -31,7 +33,6 @@ _MAX_ALIAS_VALUES = 1_200_000
 TOO_LARGE = f"it is larger than {MAX_BYTES // 1024**3} GiB, so split it"
 _TOO_DEEP = f"maps and lists are nested more than {MAX_DEPTH} levels deep"
 _USUAL_KEYS = frozenset({"apiVersion", "kind", "metadata", "spec"})
-_CHUNK = 1024**2
 _SEPARATOR = re.compile(rb"---(?<![^\n]---)(?![^\s#])[ \t]*")
 """It looks behind for the start of the line, because a pattern that begins with ^ is slow."""
 _JSON_START = re.compile(rb'\s*\{\s*"')
@@ -113,7 +114,7 @@ def read_text(stream: IO[bytes]) -> bytes:
     source = io.BufferedReader(stream)  # type: ignore[type-var]
     text = io.BytesIO()
     with io.TextIOWrapper(source, json.detect_encoding(source.peek()), "replace") as decoded:
-        while chunk := decoded.read(_CHUNK):
+        while chunk := decoded.read(CHUNK):
             text.write(chunk.encode())
             if text.tell() > MAX_BYTES:
                 raise Unreadable(TOO_LARGE)

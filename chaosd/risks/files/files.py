@@ -92,6 +92,9 @@ class Contents:
     """Sentences about objects that were read, but that the rules don't get to see."""
     unread: list[UnreadPart] = field(default_factory=list)
     problems: list[Problem] = field(default_factory=list)
+    """What is wrong with the text, which may not be meant as a manifest."""
+    invalid: list[tuple[str, Problem]] = field(default_factory=list)
+    """The errors that fail the scan, each with its file."""
 
 
 def show_path(path: Path) -> str:
@@ -236,7 +239,10 @@ def _is_known(file: str, document: Document, contents: Contents) -> bool:
     name = clipped(f"{kind}.{group}" if kind in KNOWN_KINDS and group else kind, 253)
     contents.skipped_kinds[name] += 1
     if RUN_PODS.get(kind) == group or dig(value, "spec", "template", "spec", "containers"):
-        contents.unjudged.append(f"No rule knows the kind {name} in {file}, which runs pods.")
+        contents.unjudged.append(
+            f"No rule knows the kind {name} in {file}, which runs pods. To check those, run"
+            " `chaosd risks` on the cluster, without --file."
+        )
     elif intended := intended_kind(api_version, kind):
         contents.unjudged.append(
             f"The manifest at {file}:{document.line} was not judged, because its apiVersion has no"

@@ -11,7 +11,7 @@ from chaosd.k8s.selector import from_label_selector
 from chaosd.loading.document import Problem
 from chaosd.risks.files import kustomization, overlays, reach, templates
 from chaosd.risks.files.documents import Unreadable, read_text
-from chaosd.risks.files.files import Contents, InvalidManifest, read_contents, read_file, show_path
+from chaosd.risks.files.files import Contents, read_contents, read_file, show_path
 from chaosd.risks.objects import Budget, DaemonSet, Deployment, Service, StatefulSet, Workload
 from chaosd.text import listed
 
@@ -31,17 +31,18 @@ class Source(NamedTuple):
     is_kustomization: bool = False
 
 
-class InvalidFile(Exception):
-    """A file can't be read, or has errors."""
+class InvalidFiles(Exception):
+    """Files can't be read, or have errors. ``problems`` has those by file."""
 
-    def __init__(self, file: str, problems: Sequence[Problem]) -> None:
-        super().__init__(file)
-        self.file = file
-        self.problems = problems
+    def __init__(self, errors: Iterable[tuple[str, Problem]]) -> None:
+        super().__init__()
+        self.problems: dict[str, list[Problem]] = {}
+        for file, problem in dict.fromkeys(errors):  # overlays share their base's errors
+            self.problems.setdefault(file, []).append(problem)
 
 
 def read_sources(names: Sequence[str], stdin: IO[bytes] | None) -> list[Source]:
-    """Read the named files and folders, where ``-`` is ``stdin``. Raises InvalidFile."""
+    """Read the named files and folders, where ``-`` is ``stdin``. Raises InvalidFiles."""
     sources = []
     paths: dict[str, Path] = {}
     for name in dict.fromkeys(names):
@@ -56,11 +57,18 @@ def read_sources(names: Sequence[str], stdin: IO[bytes] | None) -> list[Source]:
             sources.append(_read_named(path, _read(path)))
     for source in sources:
         paths.pop(os.path.abspath(source.path), None)
-    return sources + _read_found(list(paths.values()))
+    sources += _read_found(list(paths.values()))
+    if errors := [error for source in sources for error in source.contents.invalid]:
+        raise InvalidFiles(errors)
+    return sources
 
 
-def _cannot_read(name: str, reason: object) -> InvalidFile:
-    return InvalidFile(name, [Problem("", None, f"can't read {name}: {reason}")])
+def _cannot_read(name: str, reason: object) -> InvalidFiles:
+    return InvalidFiles([(name, Problem("", None, f"can't read {name}: {reason}"))])
+
+
+def _invalid(path: Path, problems: Iterable[Problem]) -> Source:
+    return Source(path, Contents(invalid=[(show_path(path), problem) for problem in problems]))
 
 
 def _read(path: Path) -> bytes:
@@ -81,7 +89,7 @@ def _read_named(path: Path, text: bytes) -> Source:
     """Read a file that the user named, which therefore has to be a manifest."""
     contents = read_contents(show_path(path), text)
     if contents.problems:
-        raise InvalidFile(show_path(path), contents.problems)
+        return _invalid(path, contents.problems)
     return Source(path, _without_patches(contents))
 
 
@@ -112,7 +120,7 @@ def _read_found(paths: Sequence[Path]) -> list[Source]:
             others.append(path)
     folders = dict.fromkeys(path.parent for path in others if path.name in kustomization.FILE_NAMES)
     roots, used = _find_roots(list(folders))
-    sources = [_render(root) for root in roots]
+    sources = [Source(root, overlays.render(root), is_kustomization=True) for root in roots]
     for chart, files in chart_files.items():
         sources += _read_chart(chart, files)
     for path in others:
@@ -190,7 +198,7 @@ def _read_loose(path: Path) -> Source:
         return Source(path, Contents(unread=[templates.unread_template(path, text)]))
     if not contents.objects and _is_patch_list(text):
         return Source(path, Contents())
-    raise InvalidFile(show_path(path), contents.problems)
+    return _invalid(path, contents.problems)
 
 
 def _without_patches(contents: Contents) -> Contents:
@@ -261,10 +269,3 @@ def _find_used(folders: Iterable[Path]) -> set[str]:
                     used.add(os.path.abspath(path))
                     pending.append(path)
     return used
-
-
-def _render(folder: Path) -> Source:
-    try:
-        return Source(folder, overlays.render(folder), is_kustomization=True)
-    except InvalidManifest as error:
-        raise InvalidFile(error.file, [error.problem]) from None

@@ -7,6 +7,7 @@ It applies ``namespace``, ``namePrefix``, ``nameSuffix``, labels, annotations, `
 ``images`` and patches.
 """
 
+import json
 import os
 import re
 import shlex
@@ -30,7 +31,6 @@ from chaosd.risks.files.files import (
     show_path,
 )
 from chaosd.risks.files.kustomization import Image, Kustomization, Labels, Patch, Target
-from chaosd.risks.files.manifests import LocatedObject
 from chaosd.risks.files.patches import apply_operations, merge
 from chaosd.risks.files.reach import Reach, budget_reach
 from chaosd.risks.files.templates import is_template
@@ -72,15 +72,16 @@ class _Resource:
 
 
 def render(folder: Path) -> Contents:
-    """Return the objects that a kustomization gives. Raises InvalidManifest."""
+    """Return the objects that a kustomization gives, and the errors in its files."""
     renderer = _Renderer()
     contents = renderer.contents
     name = show_path(folder)
     try:
-        contents.objects = list(map(_decode, renderer.build(folder, [], ())))
+        for resource in renderer.build(folder, [], ()):
+            _decode_into(contents, resource)
     except _NotRendered as error:
         explanation = f"The kustomization {name} was not judged, because {error}."
-        contents = Contents()
+        contents = Contents(invalid=contents.invalid)
     else:
         if not renderer.missing:
             return contents
@@ -92,15 +93,25 @@ def render(folder: Path) -> Contents:
     return contents
 
 
-def _decode(resource: _Resource) -> LocatedObject:
-    """Flux fills in variables after kustomize, so one may stand where a number belongs."""
+def _decode_into(contents: Contents, resource: _Resource) -> None:
+    """Add the object as kustomize would print it, or its error."""
     manifest = resource.manifest
+    annotations = dig(resource.value, "metadata", "annotations")
+    if isinstance(annotations, dict):
+        # Kustomize quotes an object's own annotations, but not its labels or a template's.
+        for key, value in annotations.items():
+            annotations[key] = value if isinstance(value, str) else _quote(value)
     try:
-        return decode(manifest._replace(value=resource.value))
-    except InvalidManifest:
+        contents.objects.append(decode(manifest._replace(value=resource.value)))
+    except InvalidManifest as error:
+        # Flux fills in variables after kustomize, so one may stand where a number belongs.
         if b"${" in manifest.document.part.text:
             raise _NotRendered(f"{manifest.file} is a template") from None
-        raise
+        contents.invalid.append((error.file, error.problem))
+
+
+def _quote(value: object) -> str:
+    return "" if isinstance(value, dict | list) else json.dumps(value)
 
 
 class _Renderer:
@@ -182,7 +193,8 @@ class _Renderer:
             if is_template(text):
                 self._texts.add(text)
                 raise _NotRendered(f"{show_path(path)} is a template")
-            raise InvalidManifest(show_path(path), self.contents.problems[0])
+            self.contents.invalid += ((show_path(path), it) for it in self.contents.problems)
+            self.contents.problems = []
         self._texts.update(manifest.document.part.text for manifest in manifests)
         self._count_more(len(manifests))
         return [_Resource(item, item.value, [_name_of(item.value)]) for item in manifests]
