@@ -1,10 +1,13 @@
 """What stops ``chaosd try`` before it writes anything."""
 
+from datetime import timedelta
+
 import pytest
 
 from chaosd.daemon.wiring import connect
 from chaosd.interfaces import KubeEvent
 from chaosd.sandbox import scenarios
+from tests.cli.installation import install
 from tests.support.rollouts import add_rollout, mark_deployment
 from tests.support.sandbox import Denial, Rule
 from tests.tryout.laptop import CONTEXT, WEB, Laptop
@@ -114,6 +117,38 @@ def test_a_ledger_shows_an_installed_chaosd(laptop: Laptop, namespace: str) -> N
     if namespace != "platform":
         laptop.api.access.deny(Denial("list", namespace=""))
     scenarios.add(laptop.cluster, "configmaps", namespace, "chaosd-ledger", {})
+    assert refusal(laptop) == "alreadyInstalled"
+
+
+def leave_behind(laptop: Laptop, holder: str, seconds_ago: int) -> None:
+    """The ledger, the Lease and an Event of a chaosd that has run."""
+    laptop.api.access.allow_all()
+    now = laptop.cluster.now()
+    renewed = (now - timedelta(seconds=seconds_ago)).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    lease = {"spec": {"holderIdentity": holder, "renewTime": renewed}}
+    scenarios.add(laptop.cluster, "leases.coordination.k8s.io", "chaosd", "chaosd", lease)
+    scenarios.add(laptop.cluster, "configmaps", "chaosd", "chaosd-ledger", {})
+    event = KubeEvent("e", "Deployment", "shop", "web", "ChaosEvicted", "", now)
+    connect(laptop.kubeconfig).events.make(event)
+    laptop.api.journal.clear()
+
+
+@pytest.mark.parametrize(("holder", "seconds_ago"), [("", 0), ("chaosd-1", 600)])
+def test_what_an_uninstall_leaves_is_no_installation(
+    laptop: Laptop, holder: str, seconds_ago: int
+) -> None:
+    leave_behind(laptop, holder, seconds_ago)
+    assert refusal(laptop, "deployment/nothing") == "gone"
+
+
+def test_a_chaosd_that_runs_without_a_deployment_is_installed(laptop: Laptop) -> None:
+    leave_behind(laptop, "laptop", -600)
+    assert refusal(laptop) == "alreadyInstalled"
+
+
+def test_a_chaosd_that_is_scaled_to_zero_is_installed(laptop: Laptop) -> None:
+    install(laptop)
+    leave_behind(laptop, "", 600)
     assert refusal(laptop) == "alreadyInstalled"
 
 
