@@ -4,6 +4,8 @@ import io
 import os
 import re
 import sys
+from functools import partial
+from itertools import islice
 
 from msgspec.structs import replace
 
@@ -18,6 +20,7 @@ from chaosd.cli.output import InvalidConfigError, note
 from chaosd.loading.document import Problem
 from chaosd.loading.sources import is_override
 from chaosd.risks.files.documents import (
+    CHUNK,
     MAX_BYTES,
     TOO_LARGE,
     Part,
@@ -47,7 +50,8 @@ def read_piped() -> Installed | bytes:
     try:
         stream = sys.stdin.buffer if sys.stdin else io.BytesIO()
         refuse_large_file(stream)
-        content = stream.read(MAX_BYTES + 1)
+        # In chunks: one read would reserve the whole limit, which is more than the pod has.
+        content = b"".join(islice(iter(partial(stream.read, CHUNK), b""), MAX_BYTES // CHUNK + 1))
         if len(content) > MAX_BYTES:
             raise Unreadable(TOO_LARGE)
         text = read_text(io.BytesIO(content))

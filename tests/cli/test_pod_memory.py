@@ -12,7 +12,7 @@ import pytest
 from chaosd.cli.pod_memory import MIB, read_memory_limit, read_spare_memory
 from chaosd.cli.start import take_slots
 from chaosd.ledger.ledger import Ledger
-from tests.cli.shop import Shop
+from tests.cli.shop import FILE, Shop
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="pods run on Linux")
 Ended = subprocess.CompletedProcess[str]
@@ -168,3 +168,12 @@ def test_ordinary_commands_leave_the_cpu_to_the_daemon(
 def test_a_pod_without_a_daemon_belongs_to_the_command(tmp_path: Path) -> None:
     ended = Pod(tmp_path).run("share_pod('risks', *pod); b'x' * 150_000_000; print(os.nice(0))")
     assert int(ended.stdout) == os.nice(0)
+
+
+def test_a_piped_configuration_is_checked_within_the_share(pod: Pod) -> None:
+    command = pod.python("main(*pod)", "check", "-")
+    environ = {**os.environ, "KUBERNETES_SERVICE_HOST": "127.0.0.1"}
+    ended = subprocess.run(
+        command, env=environ, input=FILE, capture_output=True, text=True, check=False
+    )
+    assert ended.returncode == 0, ended.stderr
