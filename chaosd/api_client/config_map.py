@@ -3,8 +3,9 @@
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import PurePosixPath
+from typing import Annotated
 
-from msgspec import Struct
+from msgspec import Meta, Struct
 
 from chaosd.api_client import resources
 from chaosd.api_client.api import Api
@@ -28,7 +29,15 @@ class _Mount(Record, frozen=True):
     mount_path: str
 
 
+class _Variable(Record, frozen=True):
+    name: str
+    value: str = ""
+    value_from: Record | None = None
+
+
 class _Container(Record, frozen=True):
+    args: tuple[str, ...] = ()
+    env: tuple[_Variable, ...] = ()
     volume_mounts: tuple[_Mount, ...] = ()
 
 
@@ -43,12 +52,14 @@ class _Reference(Record, frozen=True):
 
 
 class _Volume(Record, frozen=True):
-    name: str
+    name: str = ""
     config_map: _Reference | None = None
 
 
-class _PodSpec(Record, frozen=True):
-    containers: tuple[_Container, ...] = ()
+class PodSpec(Record, frozen=True):
+    """How chaosd's pod gets its configuration."""
+
+    containers: Annotated[tuple[_Container, ...], Meta(min_length=1)]
     volumes: tuple[_Volume, ...] = ()
 
     @property
@@ -62,7 +73,7 @@ class _PodSpec(Record, frozen=True):
 
 
 class _Pod(Record, frozen=True):
-    spec: _PodSpec
+    spec: PodSpec
 
 
 class _ConfigMap(Record, frozen=True):
@@ -107,7 +118,7 @@ class MountedConfigMap:
         return (stored.binary_data or {}).get(source.key) if text is None else text.encode()
 
 
-def _source_of(file: PurePosixPath, folder: PurePosixPath, pod: _PodSpec) -> Source | None:
+def _source_of(file: PurePosixPath, folder: PurePosixPath, pod: PodSpec) -> Source | None:
     # A file that is mounted over the volume's own is never updated. It still looks like a part of
     # the volume, because the runtime follows the link and mounts it on the link's target.
     if file in pod.mounts:

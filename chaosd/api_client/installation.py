@@ -2,14 +2,14 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import PurePosixPath
-from typing import Annotated
 
 import msgspec
-from msgspec import Meta, Struct
+from msgspec import Struct
 
 from chaosd.api_client import resources
 from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import Json
+from chaosd.api_client.config_map import PodSpec
 from chaosd.calls import NotFound
 from chaosd.k8s.meta import Object, Record, without_null
 
@@ -31,32 +31,8 @@ class Installed(Struct, frozen=True):
     """The names of the variables with ``valueFrom``, whose values are unknown."""
 
 
-class _Variable(Record, frozen=True):
-    name: str
-    value: str = ""
-    value_from: Record | None = None
-
-
-class _Container(Record, frozen=True):
-    args: tuple[str, ...] = ()
-    env: tuple[_Variable, ...] = ()
-
-
-class _Reference(Record, frozen=True):
-    name: str = ""
-
-
-class _Volume(Record, frozen=True):
-    config_map: _Reference | None = None
-
-
-class _Pod(Record, frozen=True):
-    containers: Annotated[tuple[_Container, ...], Meta(min_length=1)]
-    volumes: tuple[_Volume, ...] = ()
-
-
 class _Template(Record, frozen=True):
-    spec: _Pod
+    spec: PodSpec
 
 
 class _Spec(Record, frozen=True):
@@ -152,15 +128,21 @@ def _find_mounted(
     pod = _decode(deployment, _Deployment, f"Deployment of chaosd {place}").spec.template.spec
     container = pod.containers[0]
     paths = [argument for argument in container.args if argument.endswith(".yaml")]
-    file = PurePosixPath(paths[0]).name if paths else _FILE
+    path = PurePosixPath(paths[0]) if paths else PurePosixPath("/etc/chaosd", _FILE)
+    file = path.name
+    # The innermost mount provides the file, as when a Secret is mounted over the chart's ConfigMap.
+    mounted = next(filter(None, map(pod.mounts.get, (path, *path.parents))), None)
+    volumes = (volume for volume in pod.volumes if mounted in (None, volume.name))
     environ = {variable.name: variable.value for variable in container.env if variable.value}
     indirect = tuple(variable.name for variable in container.env if variable.value_from)
-    names = [volume.config_map.name for volume in pod.volumes if volume.config_map]
+    names = [volume.config_map.name for volume in volumes if volume.config_map]
     for name in names:
         where = f"ConfigMap {name} {place}"
         data = _decode(find_config_map(name) or {}, _ConfigMap, where).data
         if data and file in data:
             return Installed(where, data[file], environ, indirect)
+    if mounted and not names:
+        raise NotInstalled(f"chaosd {place} reads {file} from volume {mounted}, not a ConfigMap")
     searched = f"ConfigMap {' or '.join(names)}" if names else "a ConfigMap"
     raise NotInstalled(f"chaosd's Deployment {place} has no {file} in {searched}")
 

@@ -5,6 +5,7 @@ This note adds what the change will do.
 """
 
 import os
+from typing import NamedTuple
 
 from chaosd.api_client.installation import Installed, NotInstalled, read_installed
 from chaosd.calls import CallFailed
@@ -13,14 +14,24 @@ from chaosd.loading.load import find_in_volume, fingerprint, load_text, read_fil
 
 _DELAY = "pods get a new configuration within about two minutes"
 _LEADER_DIFFERS = f"the leader uses a different configuration from this one: {_DELAY}"
+_MAY_BE_LATE = f"a recent change of the ConfigMap may not be here yet: {_DELAY}"
 
 
-def describe_pending_change(session: Session, leader_fingerprint: str | None) -> str:
-    """A sentence for `chaosd status`, or "" if no change is on its way. ``leader_fingerprint`` is
-    that of the leader's configuration, if there is a leader."""
+class PendingChange(NamedTuple):
+    """A sentence for `chaosd status`, and whether the leader uses another configuration."""
+
+    text: str = ""
+    leader_differs: bool = False
+
+
+def read_pending_change(session: Session, leader_fingerprint: str | None) -> PendingChange:
+    """Compare the command's configuration with the ConfigMap and with the leader's.
+
+    ``leader_fingerprint`` is that of the leader's configuration, if there is a leader.
+    """
     file = session.file
     if file and not find_in_volume(file):
-        return ""  # a local file, not the mounted ConfigMap
+        return PendingChange()  # a local file, not the mounted ConfigMap
     try:
         installed = read_installed(session.access.api, session.access.namespace)
     except NotInstalled, CallFailed:
@@ -28,15 +39,16 @@ def describe_pending_change(session: Session, leader_fingerprint: str | None) ->
     if file:
         content = read_file(file)
         if installed and installed.text.encode() != content:
-            return f"a change is pending: {installed.where} {_summarize(installed)}; {_DELAY}"
+            summary = _summarize(installed)
+            return PendingChange(f"a change is pending: {installed.where} {summary}; {_DELAY}")
         shown = fingerprint(content, os.environ)
     elif installed:
         shown = fingerprint(installed.text.encode(), installed.environ)
     else:
-        return ""
+        return PendingChange()
     if leader_fingerprint and leader_fingerprint != shown:
-        return _LEADER_DIFFERS
-    return "" if installed else f"a recent change of the ConfigMap may not be here yet: {_DELAY}"
+        return PendingChange(_LEADER_DIFFERS, leader_differs=True)
+    return PendingChange("" if installed else _MAY_BE_LATE)
 
 
 def _summarize(installed: Installed) -> str:

@@ -14,7 +14,7 @@ lazy from rich.text import Text
 from chaosd.calls import CallFailed
 from chaosd.cli.options import AllNamespaces
 from chaosd.cli.output import Failed, InvalidConfigError, describe_error, is_terminal, write
-from chaosd.cli.pending import describe_pending_change
+from chaosd.cli.pending import read_pending_change
 from chaosd.cli.session import NotStarted, Session, command
 from chaosd.kill.admission import Conditions
 from chaosd.kill.lead import ACTIVITY, Activity, read_spec
@@ -95,7 +95,12 @@ def read_status(session: Session, find_strays: FindStrays | None = None) -> tupl
         renewed = current.leader.renewed if current.leader else None
         has_leader = renewed is not None and current.now - renewed <= LEASE_LOST
         loaded = activity.configuration if has_leader else None
-        current = replace(current, pending_change=describe_pending_change(session, loaded))
+        pending = read_pending_change(session, loaded)
+        if pending.leader_differs and not (current.can_kill or activity.lag):
+            # The leader may kill by its own, as with variables that come from a Secret.
+            unread = replace(conditions, problems=())
+            current = status_of(ledger, None, unread, ledger_problem=problem, known=inputs)
+        current = replace(current, pending_change=pending.text)
     return current, ledger or Ledger()
 
 

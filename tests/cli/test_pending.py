@@ -58,7 +58,7 @@ def test_on_a_laptop_it_says_that_the_leader_is_behind(shop: Shop) -> None:
     install(shop, DRY_RUN)
     with leading(shop):
         status = shop.say("status", "-o", "json").json
-    assert status["whyNot"] == "dryRun"
+    assert (status["canKill"], status["whyNot"]) == (None, "unknown")
     assert status["pendingChange"].startswith("the leader uses a different configuration")
 
 
@@ -78,3 +78,21 @@ def test_without_the_permission_it_says_that_it_cannot_know(shop: Shop) -> None:
     shop.server.api.access.deny(Denial("list", "apps", "deployments"))
     status = shop.say("status", "-o", "json", CHAOSD_FILE=mount(shop, DRY_RUN)).json
     assert "may not be here yet" in status["pendingChange"]
+
+
+@pytest.mark.parametrize("mount_path", ["/etc/chaosd", "/etc/chaosd/chaosd.yaml"])
+def test_a_secret_over_the_config_map_leaves_the_configuration_unknown(
+    shop: Shop, mount_path: str
+) -> None:
+    install(shop, DRY_RUN, secret_at=mount_path)
+    shop.write(Ledger())
+    status = shop.say("status")
+    assert "dry run" not in status.out
+    assert "from volume own, not a ConfigMap" in " ".join(status.err.split())
+    assert shop.say("explain").code == 2
+
+
+def test_a_secret_beside_the_configuration_hides_nothing(shop: Shop) -> None:
+    install(shop, DRY_RUN, secret_at="/etc/chaosd/messages")
+    shop.write(Ledger())
+    assert shop.say("status", "-o", "json").json["whyNot"] == "dryRun"
