@@ -107,6 +107,14 @@ class ClusterClient:
         ):
             yield [workload for workload in page if workload.topmost]
 
+    def workload_metadata(
+        self, kind: str, namespace: str | None, labels: str
+    ) -> Iterator[Sequence[Workload]]:
+        """Like :meth:`workloads`, with only their metadata. Their spec and status are empty."""
+        for page in self._api.pages(resources.WORKLOADS[kind], namespace, Object, labels=labels):
+            workloads = (WORKLOADS[kind](item.metadata) for item in page)
+            yield [workload for workload in workloads if workload.topmost]
+
     def namesakes(self, kind: str, name: str) -> Iterator[WorkloadKey]:
         """List the objects of one of ``kinds`` that have this name, in all namespaces."""
         if not _SELECTABLE_NAME.fullmatch(name):

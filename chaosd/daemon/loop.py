@@ -27,11 +27,21 @@ ones in a row can take this long."""
 
 
 class Loop:
-    """Runs one step function on one thread. A step that raises is reported and retried."""
+    """Runs one step function on one thread. A step that raises is reported and retried.
+
+    A step that ``may_be_slow`` never counts as stuck, because a restart would only begin it again.
+    """
 
     def __init__(
-        self, name: str, step: Callable[[], datetime], clock: ServerClock, report: Report
+        self,
+        name: str,
+        step: Callable[[], datetime],
+        clock: ServerClock,
+        report: Report,
+        *,
+        may_be_slow: bool = False,
     ) -> None:
+        self._may_be_slow = may_be_slow
         self.name = name
         self._step = step
         self._clock = clock
@@ -61,7 +71,7 @@ class Loop:
     def healthy(self) -> bool:
         """Whether the thread is alive and no step is stuck."""
         idle_seconds = self._clock.real(self._clock.boot() - self._last_progress)
-        return self._thread.is_alive() and idle_seconds < STUCK_AFTER
+        return self._thread.is_alive() and (self._may_be_slow or idle_seconds < STUCK_AFTER)
 
     def _run(self) -> None:
         while not self._stop.is_set():

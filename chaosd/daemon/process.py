@@ -12,6 +12,7 @@ from chaosd.daemon.features import add_evidence, add_measuring, add_messages, ad
 from chaosd.daemon.loop import Loop
 from chaosd.daemon.preflight import Preflight
 from chaosd.daemon.scheduler import Timetable
+from chaosd.daemon.surveyor import Surveyor
 from chaosd.daemon.web import Answers
 from chaosd.daemon.wiring import Connection, build_context, daemon_event_template, run_in_background
 from chaosd.http_server import HttpServer
@@ -19,6 +20,7 @@ from chaosd.interfaces import Settings
 from chaosd.kill.context import Context
 from chaosd.kill.lead import Lead
 from chaosd.kill.observer import Observer
+from chaosd.kill.rate_surveys import RunInBackground, run_now
 from chaosd.kill.reload import Reload
 from chaosd.kill.state import NOT_READ
 from chaosd.outputs.logs.reporter import Reporter
@@ -34,6 +36,8 @@ GRACE = 20.0
 _STANDBY_GRACE = 2.0
 """The same for a standby, which has nothing to settle and no lease to release."""
 _REVIEW_GRACE = 1.0
+SURVEY = "survey"
+"""The watcher whose step grows with the cluster, and so may take any time."""
 
 
 class Process:
@@ -41,7 +45,8 @@ class Process:
 
     ``steps`` are its periodic tasks. Each returns the time of its next call, and is called by a
     Loop or by a simulation. ``watchers`` are periodic tasks that take nothing down, so ``stop``
-    doesn't wait for them. ``grace`` is how many real seconds ``stop`` may take.
+    doesn't wait for them. ``grace`` is how many real seconds ``stop`` may take. The planner's
+    surveys run ``in_background``.
     """
 
     def __init__(
@@ -50,12 +55,13 @@ class Process:
         connection: Connection,
         grace: float = GRACE,
         watchers: Mapping[str, Callable[[], datetime]] = frozendict(),
+        in_background: RunInBackground = run_now,
     ) -> None:
         self.context = context
         self._connection = connection
         self._grace = grace
         self.lead = Lead(context)
-        self.timetable = Timetable(context, connection.clock)
+        self.timetable = Timetable(context, connection.clock, in_background)
         self.steps: Mapping[str, Callable[[], datetime]] = {
             "reload": Reload(context, daemon_event_template(connection)).step,
             "lead": self.lead.step,
@@ -72,7 +78,10 @@ class Process:
 
     def _make_loops(self, steps: Mapping[str, Callable[[], datetime]]) -> list[Loop]:
         clock = self._connection.clock
-        return [Loop(name, step, clock, self.context.report) for name, step in steps.items()]
+        return [
+            Loop(name, step, clock, self.context.report, may_be_slow=name == SURVEY)
+            for name, step in steps.items()
+        ]
 
     def _observe(self, observer: Observer) -> datetime:
         try:
@@ -182,6 +191,7 @@ def make_process(
     large_read = Lock()  # in a large cluster, two at once may not fit into memory
     watchers: dict[str, Callable[[], datetime]] = {
         "preflight": Preflight(connection, context).step,
+        SURVEY: Surveyor(connection, context).step,
         "etcd": EtcdWatch(context, connection.etcd, connection.backups, run_in_background).step,
         "aftermath": add_measuring(context, connection, sandbox=sandbox),
         "messages": add_messages(context, connection, night),
@@ -197,7 +207,7 @@ def make_process(
         watchers["statuses"] = partial(_in_turn, large_read, recorder.step)
         checker = ProbeChecker(now=context.clock.now)
         watchers["probes"] = ProbeWatch(context, checker, run_in_background).step
-    return Process(context, connection, watchers=watchers)
+    return Process(context, connection, watchers=watchers, in_background=run_in_background)
 
 
 def _in_turn(lock: Lock, step: Callable[[], datetime]) -> datetime:

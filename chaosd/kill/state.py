@@ -9,6 +9,7 @@ kill may happen.
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
+from threading import Lock
 from typing import Protocol
 
 from msgspec import Struct
@@ -189,11 +190,13 @@ class WorkState:
     ``Lead`` copies it from the Lease in a standby."""
     surveys: Mapping[str, Survey] = field(default_factory=dict)
     """The newest count of each policy's candidates. Written by ``Context.surveyed``."""
+    surveys_lock: Lock = field(default_factory=Lock)
+    """For writing ``surveys``, which attempts, the planner and the surveyor all do."""
 
 
 @dataclass(slots=True)
 class PreflightState:
-    """Written by ``Preflight``."""
+    """Written by ``Preflight``, except that ``Surveyor`` writes ``candidate_namespaces``."""
 
     missing_permissions: Reasons = ()
     """What the cluster must still grant or offer before anything may be killed."""

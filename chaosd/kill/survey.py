@@ -1,22 +1,23 @@
 """Count a policy's candidates, and why the others are spared."""
 
-from collections import Counter
+from collections import ChainMap, Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
+from typing import cast
 
 from msgspec import Struct
 
-from chaosd.config.model import Configuration, TargetKind
+from chaosd.config.model import Configuration, Policy, TargetKind
 from chaosd.k8s.owner_keys import WITNESS
 from chaosd.k8s.seen import Seen
 from chaosd.reasons import Code, Reasons, has_permanent
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.opt_in import is_vetoed_by_other_value
+from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.rate import rate_of
-from chaosd.victims.shared_surveys import Unselected
 from chaosd.victims.target import Candidate, Scope, Target
-from chaosd.victims.unlisted import UnlistedKind
+from chaosd.victims.unlisted import UnlistedKind, Unselected
 
 ELIGIBLE = "eligible"
 """The code of candidates with nothing against them."""
@@ -53,9 +54,9 @@ class ReasonCounts:
         self._by_reasons[codes, is_selected] += 1
 
     def add_unjudged(self, unselected: Unselected) -> None:
-        for code, keys in unselected.keys.items():
-            self._by_reasons[(code,), False] += len(keys)
-            self.unjudged += len(keys)
+        for code, count in unselected.counts.items():
+            self._by_reasons[(code,), False] += count
+            self.unjudged += count
 
     @property
     def by_code(self) -> Mapping[str, int]:
@@ -91,6 +92,17 @@ type ReadCandidates = Callable[[Scope, Target], Iterable[Candidate]]
 def read_candidates(scope: Scope, target: Target) -> Iterable[Candidate]:
     """Read all candidates of a policy. Raises CallFailed."""
     return target.candidates(scope, None)
+
+
+def share_survey(
+    targets: Mapping[TargetKind, Target], policies: Sequence[Policy] | None = None
+) -> Mapping[TargetKind, Target]:
+    """Return targets in which one survey serves these policies for pods, or all. Not for a kill."""
+    pods = targets[TargetKind.POD]
+    if not isinstance(pods, PodTarget):
+        return targets
+    others = cast(dict[TargetKind, Target], targets)  # a ChainMap writes only to its first map
+    return ChainMap({TargetKind.POD: pods.with_one_survey(policies)}, others)
 
 
 def is_awaiting_fix(candidate: Candidate) -> bool:

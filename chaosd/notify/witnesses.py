@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration
 from chaosd.kill.context import Context
-from chaosd.kill.survey import survey_witnessed
+from chaosd.kill.survey import share_survey, survey_witnessed
 from chaosd.victims.witness.losses import store_counts
 from chaosd.victims.witness.roll import Roll, call_roll
 from chaosd.victims.witness.samples import Answer
@@ -30,7 +30,7 @@ class WitnessRoll:
         self._not_before = context.clock.boot() + _INTERVAL_SECONDS
         now = context.clock.now()
         try:
-            workloads = survey_witnessed(configuration, context.targets, now)
+            workloads = survey_witnessed(configuration, share_survey(context.targets), now)
         except CallFailed as error:
             context.report.failed("list the workloads that have a witness", error)
             return

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
-from functools import cache
+from functools import cache, cached_property
 
 from msgspec.structs import replace
 
@@ -69,6 +69,19 @@ class Filter:
         self.nodes_readable = scope.configuration.namespaces is None
         self._last_state: tuple[Workload | None, OptInState] = (None, UNMARKED)
 
+    @cached_property
+    def places(self) -> Sequence[str | None]:
+        """Where to search for the opt-in label. None means cluster-wide."""
+        configured = self.scope.configuration.namespaces
+        if configured is not None:
+            return [name for name in configured if self.selects_namespace(name)]
+        return self.select.named or [None]
+
+    def selects_namespace(self, name: str) -> bool:
+        """Whether the policy may choose from a namespace, going by its name."""
+        is_named = name in self.select.namespaces
+        return self.in_namespace(name) and (name != SYSTEM_NAMESPACE or is_named)
+
     def state_of(self, workload: Workload) -> OptInState:
         """Evaluate a workload's keys. It may have thousands, and each of its pods asks again."""
         last, state = self._last_state
@@ -129,15 +142,15 @@ class Filter:
         return (
             opt_in_reasons(self.opt_in, workload_state, pod_state, namespace)
             + unaccepted_reasons(self.scope, workload_state, namespace)
-            + self._name_reasons(workload.key, namespace)
+            + self.name_reasons(workload.key, namespace)
         )
 
-    def find_exclusion(self, workload: Workload, namespace: OptInState | None) -> Code | None:
-        """The first selector that a workload's own object doesn't match, at little cost."""
+    def find_exclusion(self, workload: Workload) -> Code | None:
+        """The first selector that its name, labels or annotations don't match, at little cost."""
         select = self.select
-        if reasons := self._name_reasons(workload.key, namespace):
-            return reasons[0].code
-        if select.labels.requirements and not select.labels.matches(_labels_of(workload)):
+        if select.names and not name_matches(select.names, workload.name):
+            return Code.NAME_NOT_SELECTED
+        if select.labels.requirements and not select.labels.matches(labels_of(workload)):
             return Code.LABELS_NOT_SELECTED
         if select.annotations.requirements:
             of_pods = workload.template.metadata.annotations
@@ -162,7 +175,7 @@ class Filter:
         """
         if not (name.startswith("system-") and name.endswith("-critical")):
             return ()
-        has_own_label = _labels_of(workload).get(self.opt_in.label) == self.opt_in.value
+        has_own_label = labels_of(workload).get(self.opt_in.label) == self.opt_in.value
         is_named = workload.namespace in self.select.namespaces
         policy = self.policy
         is_forced = policy.grace_period_seconds is not None or policy.pdb is BudgetMode.BYPASS
@@ -176,26 +189,32 @@ class Filter:
         value = self.opt_in.value
         return any(pod.labels.get(label) == value for pod in pods)
 
-    def _name_reasons(self, key: WorkloadKey, namespace: OptInState | None) -> Reasons:
+    def name_reasons(self, key: WorkloadKey, namespace: OptInState | None) -> Reasons:
+        """What the selectors have against a workload's namespace, kind and name."""
+        reasons = self.place_reasons(key.namespace, key.kind, namespace)
+        if self.select.names and not name_matches(self.select.names, key.name):
+            detail = f"{key.name} does not match {self.select.names}"
+            reasons += (Reason(Code.NAME_NOT_SELECTED, detail),)
+        return reasons
+
+    def place_reasons(self, name: str, kind: str, namespace: OptInState | None) -> Reasons:
+        """What the selectors have against all workloads of a kind in the namespace of this name."""
         select = self.select
         reasons: Reasons = ()
-        if select.namespaces and not self.in_namespace(key.namespace):
-            detail = f"{key.namespace} is not among {', '.join(select.namespaces)}"
+        if select.namespaces and not self.in_namespace(name):
+            detail = f"{name} is not among {', '.join(select.namespaces)}"
             reasons += (Reason(Code.NAMESPACE_NOT_SELECTED, detail),)
-        if key.namespace == SYSTEM_NAMESPACE and key.namespace not in select.namespaces:
-            detail = f"{key.namespace} is spared unless select.namespaces names it in full"
+        if name == SYSTEM_NAMESPACE and name not in select.namespaces:
+            detail = f"{name} is spared unless select.namespaces names it in full"
             reasons += (Reason(Code.SYSTEM_NAMESPACE, detail),)
         # An unreadable namespace already has a reason of its own.
         if select.namespace_labels.requirements and namespace:
             mismatch = describe_mismatch(select.namespace_labels, namespace.labels)
             if mismatch:
                 reasons += (Reason(Code.NAMESPACE_NOT_SELECTED, f"its labels: {mismatch}"),)
-        if key.kind not in select.kinds:
-            detail = f"{key.kind} is not among {', '.join(select.kinds)}"
+        if kind not in select.kinds:
+            detail = f"{kind} is not among {', '.join(select.kinds)}"
             reasons += (Reason(Code.KIND_NOT_SELECTED, detail),)
-        if select.names and not name_matches(select.names, key.name):
-            detail = f"{key.name} does not match {select.names}"
-            reasons += (Reason(Code.NAME_NOT_SELECTED, detail),)
         return reasons
 
     def _selection_reasons(
@@ -226,7 +245,7 @@ class Filter:
 
 def label_reasons(selector: Selector, workload: Workload, pod_labels: Texts) -> Reasons:
     """A reason if a pod doesn't match ``select.labels``. Its own labels override its workload's."""
-    mismatch = describe_mismatch(selector, _labels_of(workload), pod_labels)
+    mismatch = describe_mismatch(selector, labels_of(workload), pod_labels)
     return (Reason(Code.LABELS_NOT_SELECTED, mismatch),) if mismatch else ()
 
 
@@ -236,20 +255,21 @@ def label_left_to_pods(selector: Selector, workload: Workload) -> Requirement | 
     None if it lacks none, or if the selector excludes it (``!=``, ``notin``, ``!``): a pod's label
     never cancels an exclusion.
     """
-    labels = _labels_of(workload)
+    labels = labels_of(workload)
     unmet = [wanted for wanted in selector.requirements if not wanted.matches(labels)]
     return unmet[0] if unmet and not any(wanted.negated for wanted in unmet) else None
 
 
 def _has_selected_pod(selector: Selector, workload: Workload, pod_labels: Iterable[Texts]) -> bool:
     return any(
-        selector.matches({**_labels_of(workload), **labels})
+        selector.matches({**labels_of(workload), **labels})
         and label_left_to_pods(selector, workload)
         for labels in pod_labels
     )
 
 
-def _labels_of(workload: Workload) -> Texts:
+def labels_of(workload: Workload) -> Texts:
+    """The labels that selectors see: its own, and over them those of its pod template."""
     return {**workload.labels, **(workload.template.metadata.labels or NO_LABELS)}
 
 

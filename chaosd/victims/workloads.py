@@ -1,56 +1,31 @@
 """Workloads and their pods, as the API server lists them."""
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from functools import partial
+from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import Forbidden
-from chaosd.config.model import Select
 from chaosd.history.revision import revision_of
 from chaosd.k8s.charts import chart_of
 from chaosd.k8s.custom import with_pods
-from chaosd.k8s.meta import LONG_AGO, PARTS, SYSTEM_NAMESPACE, Object, Owner, Texts, WorkloadKey
+from chaosd.k8s.meta import LONG_AGO, PARTS, Object, Owner, Texts, WorkloadKey
 from chaosd.k8s.owner_keys import ANNOTATIONS, PREFIX, WINDOWS, read_each, read_keys, written_on
 from chaosd.k8s.placed_pods import PlacedPod
 from chaosd.k8s.pods import Pod
-from chaosd.k8s.seen import Seen
 from chaosd.k8s.selector import MAX_SENT_SELECTOR
 from chaosd.k8s.workloads import Workload, current_part, known_by_name, template_of
-from chaosd.reasons import Code, Reason, Reasons, has_permanent
+from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import listed
-from chaosd.victims.consent import may_stop_abruptly, template_reasons
-from chaosd.victims.custom_revisions import CustomRevisions
-from chaosd.victims.eligibility import Filter, label_left_to_pods
-from chaosd.victims.opt_in import (
-    UNMARKED,
-    OptInState,
-    opt_in_state,
-    parse_own_windows,
-    truncate_annotation,
-)
+from chaosd.victims.eligibility import Filter
+from chaosd.victims.opt_in import OptInState, opt_in_state, parse_own_windows, truncate_annotation
 from chaosd.victims.rate import rate_settings
-from chaosd.victims.service_selectors import ServiceSelectors
-from chaosd.victims.shared_surveys import Lead, SearchEntry, SharedSurveys, Unselected
 from chaosd.victims.target import Candidate, Scope
-from chaosd.victims.unlisted import UnlistedKind
 
 BARE = "Pod"
 """The workload kind of a pod that has no controller."""
-_MANY_NAMESPACES = 100
-"""Above this number, one cluster-wide list is cheaper than one list for each namespace."""
 _HASH_LABEL = "pod-template-hash"
-_MAX_LABEL_SETS = 100
-_MAX_REFUSALS = 5
-_ONLY_LABELS = frozenset({Code.LABELS_NOT_SELECTED})
-_SELECTORS = _ONLY_LABELS | {
-    Code.NAMESPACE_NOT_SELECTED,
-    Code.NAME_NOT_SELECTED,
-    Code.ANNOTATIONS_NOT_SELECTED,
-    Code.VETOED,
-}
 
 
 def workload_of(pod: Pod) -> WorkloadKey:
@@ -297,258 +272,9 @@ def read_unlisted_reasons(
     # The labels of an object that couldn't be read are unknown.
     if drawn.workload.labels.get(label) != value and not drawn.workload.against:
         return ()
-    place = None if None in _namespaces_to_search(rules) else key.namespace
+    place = None if None in rules.places else key.namespace
     refusal = reads.list_refusal(drawn.reference, place)
     return (refusal,) if refusal else ()
-
-
-def _namespaces_to_search(rules: Filter) -> Sequence[str | None]:
-    """Where to search for the opt-in label. None means cluster-wide."""
-    configured = rules.scope.configuration.namespaces
-    if configured is not None:
-        return [name for name in configured if _is_namespace_selected(rules.select, name)]
-    return rules.select.named or [None]
-
-
-class Survey:
-    """Finds one policy's workloads, each once, however many ways it opted in.
-
-    To save memory it keeps no objects, only namespace states and which workloads it has seen.
-    A command's surveys instead keep what they find in ``shared``.
-    """
-
-    def __init__(
-        self, reads: ClusterClient, rules: Filter, shared: SharedSurveys | None = None
-    ) -> None:
-        self._shared = shared
-        self._reads = reads
-        self._namespaces = rules.scope.configuration.namespaces
-        self._rules = rules
-        self._select = rules.select
-        self._with_setup = rules.policy.goes_by_results or may_stop_abruptly(rules.policy)
-        self._list_workloads = partial(reads.workloads, with_setup=self._with_setup)
-        self._seen = Seen()
-        self._custom_revisions = CustomRevisions(reads)
-        may_list_all = None in _namespaces_to_search(rules)
-        self._services = ServiceSelectors(reads, may_list_all=may_list_all)
-        self._shares_pod_lists = may_list_all and shared is not None
-        self._namespace_states: dict[str, OptInState | None] = {}
-        self._pod_labels: dict[tuple[str | None, str], dict[WorkloadKey, list[Texts]]] = {}
-
-    def candidates(self) -> Iterator[Candidate]:
-        """The workloads that opted in by a label of their own, of their namespace, or of a pod."""
-        self._namespace_states = read_namespace_states(self._reads, self._rules.scope)
-        label = self._rules.opt_in.label
-        value = self._rules.opt_in.value
-        opted_in = frozenset(
-            name
-            for name, state in self._namespace_states.items()
-            if state
-            and state.labels.get(label) == value
-            and _is_namespace_selected(self._select, name)
-        )
-        search = partial(self._search, opted_in)
-        if self._shared is None:
-            yield from self._judge_all(search(), None)
-            return
-        places = tuple(_namespaces_to_search(self._rules))
-        terms = label, value, places, opted_in, self._select.kinds, self._with_setup
-        yield from self._judge_all(self._shared.find(terms, search), self._shared.max_unselected)
-
-    def _judge_all(
-        self, entries: Iterable[SearchEntry], max_unselected: int | None
-    ) -> Iterator[Candidate]:
-        """Judge each workload. Beyond ``max_unselected``, those that are excluded come as one."""
-        judged = 0
-        unselected: dict[Code, list[WorkloadKey]] = {}
-        for entry in entries:
-            if isinstance(entry, Candidate):
-                yield entry
-                continue
-            workload, lead = entry
-            is_listed = lead is Lead.LIST or lead is Lead.POD
-            if max_unselected is not None and is_listed:
-                code = self._find_exclusion(workload)
-                if code and judged >= max_unselected:
-                    unselected.setdefault(code, []).append(workload.key)
-                    continue
-                judged += code is not None
-            yield self._judge(workload, lead)
-        if unselected:
-            key = WorkloadKey("*", "*", "*")
-            yield Unselected(str(key), key, tuple(map(Reason, unselected)), keys=unselected)
-
-    def _search(self, opted_in: frozenset[str]) -> Iterator[SearchEntry]:
-        """Find the workloads. ``opted_in`` are the selected namespaces that have the label."""
-        label = self._rules.opt_in.label
-        value = self._rules.opt_in.value
-        # Each list is a namespace and a label selector.
-        labelled_lists = [
-            (namespace, f"{label}={value}") for namespace in _namespaces_to_search(self._rules)
-        ]
-        full_lists = [(namespace, "") for namespace in self._namespaces_to_list(opted_in)]
-        listable = [kind for kind in self._select.kinds if kind in self._reads.kinds]
-        for kind in listable:
-            for namespace, selector in labelled_lists + full_lists:
-                for page in self._list_workloads(kind, namespace, selector):
-                    workloads = (item for item in page if selector or item.namespace in opted_in)
-                    yield from self._unseen(workloads, Lead.LIST)
-        for kind in self._select.kinds:
-            if kind not in (*listable, BARE):
-                yield from self._labelled_customs(kind, f"{label}={value}")
-        pod_lists = labelled_lists
-        if len(listable) < len(self._select.kinds):
-            # Bare pods, and custom objects without the label, are found through pods.
-            pod_lists = labelled_lists + full_lists
-        yield from self._search_pods(
-            pod
-            for namespace, selector in pod_lists
-            for page in self._reads.pod_metadata(namespace, selector)
-            for pod in page
-            if selector or pod.namespace in opted_in
-        )
-
-    def _labelled_customs(self, kind: str, selector: str) -> Iterator[SearchEntry]:
-        """The objects of a custom kind that have the opt-in label themselves."""
-        refusals = []
-        for workload in self._reads.customs(kind, _namespaces_to_search(self._rules), selector):
-            if isinstance(workload, Reason):
-                refusals.append(workload)
-            elif self._seen.add(workload.key):
-                yield workload, Lead.CUSTOM_LIST
-        if refusals:
-            key = WorkloadKey("*", kind, "*")
-            yield UnlistedKind(str(key), key, tuple(refusals[:_MAX_REFUSALS]))
-
-    def _with_revision(self, custom: Candidate) -> Candidate:
-        """Add the revision of a custom object, if the policy's draw depends on it."""
-        if custom.reasons or not self._rules.policy.goes_by_results:
-            return custom
-        return custom.with_revision(self._custom_revisions.read(custom.workload))
-
-    def _unseen(self, workloads: Iterable[Workload], lead: Lead) -> Iterator[SearchEntry]:
-        return ((workload, lead) for workload in workloads if self._seen.add(workload.key))
-
-    def _judge(self, workload: Workload, lead: Lead) -> Candidate:
-        rules = self._rules
-        namespace = self._namespace_states.get(workload.namespace, UNMARKED)
-        if lead in (Lead.CUSTOM_LIST, Lead.NAME):
-            reasons = rules.key_reasons(workload, namespace, pods_opted_in=lead is Lead.NAME)
-            if lead is Lead.CUSTOM_LIST:
-                reasons += rules.rate_reasons(workload, namespace or UNMARKED)
-            return self._with_revision(candidate_of(rules, workload, namespace, reasons))
-        judge = partial(rules.reasons, workload, namespace, pods_opted_in=lead is Lead.POD)
-        reasons = judge()
-        # Nothing is read for a workload that the policy doesn't select anyway.
-        if reasons and _SELECTORS.intersection(reason.code for reason in reasons) == _ONLY_LABELS:
-            pod_labels = self._read_pod_labels(workload)
-            reasons = judge(pod_labels=pod_labels) if pod_labels else reasons
-        if not has_permanent(reasons):
-            reasons += template_reasons(rules.scope, workload, self._services.may_select)
-        return candidate_of(rules, workload, namespace, reasons)
-
-    def _find_exclusion(self, workload: Workload) -> Code | None:
-        """The first selector that is sure to exclude a listed workload."""
-        namespace = self._namespace_states.get(workload.namespace, UNMARKED)
-        code = self._rules.find_exclusion(workload, namespace)
-        is_left_to_pods = code is Code.LABELS_NOT_SELECTED and self._read_pod_labels(workload)
-        return None if is_left_to_pods else code
-
-    def _read_pod_labels(self, workload: Workload) -> Sequence[Texts]:
-        """The labels of the workload's pods that have a selected label which it lacks itself."""
-        label = label_left_to_pods(self._select.labels, workload)
-        if label is None:
-            return ()
-        place: str | None = workload.namespace
-        selector = str(label)
-        is_many = self._namespaces is None and len(self._pod_labels) >= _MANY_NAMESPACES
-        if (is_many or self._shares_pod_lists) and (place, selector) not in self._pod_labels:
-            place = None
-        if (place, selector) not in self._pod_labels:
-            self._pod_labels[place, selector] = self._list_pod_labels(place, selector)
-        return self._pod_labels[place, selector].get(workload.key, ())
-
-    def _list_pod_labels(self, place: str | None, selector: str) -> dict[WorkloadKey, list[Texts]]:
-        """List pods, and keep for each workload the distinct values of the selected labels."""
-        names = {requirement.key for requirement in self._select.labels.requirements}
-        pods = (pod for page in self._reads.pod_metadata(place, selector) for pod in page)
-        by_workload: dict[WorkloadKey, list[Texts]] = {}
-        for key, pod in self._with_workloads(pods):
-            labels = {name: pod.labels[name] for name in names if name in pod.labels}
-            known = by_workload.setdefault(key, [])
-            if labels not in known and len(known) < _MAX_LABEL_SETS:
-                known.append(labels)
-        return by_workload
-
-    def _search_pods(self, pods: Iterable[Pod]) -> Iterator[SearchEntry]:
-        """Find the workloads of these pods.
-
-        A kind that can be listed is read, in as few lists as possible, if one of its pods has the
-        label. Of other kinds only the name is known.
-        """
-        unread: dict[str, set[WorkloadKey]] = {}
-        for key, pod in self._with_workloads(pods):
-            if key in unread.get(key.kind, ()) or key in self._seen:
-                continue
-            is_labelled = self._rules.opted_in([pod])
-            is_selected = key.kind in self._select.kinds
-            if not (is_labelled or is_selected):
-                continue
-            if not is_selected or key.kind not in self._reads.kinds:
-                self._seen.add(key)
-                workload = (
-                    known_by_name(key, pod, pod.metadata)
-                    if key.kind == BARE
-                    else known_by_name(key)
-                )
-                yield workload, Lead.NAME
-            elif is_labelled:
-                unread.setdefault(key.kind, set()).add(key)
-        for kind, keys in unread.items():
-            for place in self._namespaces_to_list({key.namespace for key in keys}):
-                for page in self._list_workloads(kind, place, ""):
-                    wanted = (workload for workload in page if workload.key in keys)
-                    yield from self._unseen(wanted, Lead.POD)
-
-    def _with_workloads(self, pods: Iterable[Pod]) -> Iterator[tuple[WorkloadKey, Pod]]:
-        """The workloads of these pods, each with one or more of its pods.
-
-        The owners of ReplicaSets and Jobs are looked up at the end, in lists.
-        """
-        parts: dict[str, dict[WorkloadKey, Pod]] = {}
-        for pod in _skip_replicas(pods):
-            key = workload_of(pod)
-            if key.kind in PARTS:
-                parts.setdefault(key.kind, {})[key] = pod
-            else:
-                yield key, pod
-        for kind, pod_by_part in parts.items():
-            owners: dict[WorkloadKey, WorkloadKey] = {}
-            for place in self._namespaces_to_list({key.namespace for key in pod_by_part}):
-                for page in self._reads.part_owners(kind, place):
-                    owners.update((part, owner) for part, owner in page if part in pod_by_part)
-            for part, pod in pod_by_part.items():
-                yield owners.get(part, part), pod
-
-    def _namespaces_to_list(self, namespaces: Collection[str]) -> Sequence[str | None]:
-        """The cheapest way to list objects in these namespaces. None means cluster-wide.
-
-        A list of one namespace takes about 3 ms, and a cluster-wide page of 500 objects about 70
-        ms. Namespaced mode never lists cluster-wide.
-        """
-        many = self._namespaces is None and len(namespaces) > _MANY_NAMESPACES
-        return [None] if many else sorted(namespaces)
-
-
-def _skip_replicas(pods: Iterable[Pod]) -> Iterator[Pod]:
-    """Leave out a pod with the controller and the labels of the one before. Lists are by name."""
-    previous = None
-    for pod in pods:
-        meta = pod.metadata
-        traits = meta.owner_references, meta.labels, meta.namespace
-        if traits != previous:
-            previous = traits if pod.owner else None
-            yield pod
 
 
 def candidate_of(
@@ -575,11 +301,6 @@ def candidate_of(
         chart=chart_of(workload) if rules.policy.goes_by_results else None,
         created=None if workload.created == LONG_AGO else workload.created,
     )
-
-
-def _is_namespace_selected(select: Select, name: str) -> bool:
-    """Whether a policy may choose from this namespace."""
-    return select.in_namespace(name) and (name != SYSTEM_NAMESPACE or name in select.namespaces)
 
 
 def chaosd_annotations(obj: Object) -> Texts:

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from chaosd.config.model import Action, Configuration
-from chaosd.daemon.preflight import Preflight
+from chaosd.daemon.surveyor import Surveyor
 from chaosd.evidence.wording.account import tell
 from chaosd.loading.load import load_text
 from chaosd.outputs.metrics.metrics import Metrics
@@ -77,7 +77,7 @@ def test_the_first_kill_of_a_namespace_is_an_increase():
     fill = on_n1(runs(WEB), runs("shy/Deployment/web", opt_in=False))
     scene = Scene(load("first-kill-uncounted"), fill)
     process = scene.leader()
-    Preflight(process.connection, process.context).step()
+    Surveyor(process.connection, process.context).step()
     metrics = Metrics("0")
     metrics.observed(process.context)
     kill = {"target": "pod", "policy": "evict", "action": "evict", "result": "killed"}

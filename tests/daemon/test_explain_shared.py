@@ -7,7 +7,7 @@ from itertools import groupby
 
 import pytest
 
-from chaosd.config.model import Configuration
+from chaosd.config.model import Configuration, Select
 from chaosd.daemon.explain import Explainer, PolicyExplained, explain
 from chaosd.daemon.wiring import Connection
 from chaosd.kill.survey import survey
@@ -67,6 +67,13 @@ def load(text: str) -> Configuration:
     return loaded.configuration
 
 
+def crowd(configuration: Configuration) -> Configuration:
+    """Add so many policies that none may judge a workload which it doesn't select."""
+    idle = replace(configuration.policies[0], select=Select(namespaces=("nowhere",)))
+    more = (replace(idle, name=f"idle-{number}") for number in range(1_000))
+    return replace(configuration, policies=(*configuration.policies, *more))
+
+
 @pytest.fixture
 def scene() -> Scene:
     return Scene(configured(policy()), fill)
@@ -104,9 +111,8 @@ def test_the_explanation_is_the_same(scene: Scene, text: str, denied: Denial | N
 
 
 def test_counting_the_unselected_loses_no_candidate(scene: Scene) -> None:
-    """With so many policies, none may judge a workload that it doesn't select."""
     configuration = load(POLICIES)
-    crowded = replace(configuration, policies=configuration.policies * 2_000)
+    crowded = crowd(configuration)
     daemon = scene.leader(without=("plan",)).connection
     command = daemon.for_command(crowded)
     for each in configuration.policies:
@@ -122,7 +128,7 @@ def test_a_workload_with_one_selected_pod_counts_as_selected(scene: Scene) -> No
     scenarios.pdb(scene.cluster, "team-1", "db1", min_available=3)
     scene.settle()
     configuration = load(POLICIES)
-    crowded = replace(configuration, policies=configuration.policies * 2_000)
+    crowded = crowd(configuration)
     command = scene.leader(without=("plan",)).connection.for_command(crowded)
 
     def ask(target: str) -> PolicyExplained:

@@ -6,10 +6,13 @@ from contextlib import contextmanager
 from datetime import datetime, timedelta
 from pathlib import Path
 
+from chaosd.daemon.loop import STUCK_AFTER
+from chaosd.daemon.process import SURVEY, Process
 from chaosd.sandbox.server import AcceleratedClock
 from tests.daemon.bell import PATIENCE, Bell
 from tests.daemon.inside import START, Inside
 from tests.daemon.site import FILE, Site, only_web
+from tests.support.scenes.scene import Scene
 
 RARELY = FILE.replace("every: 1s", "every: 365d")
 SPEED = 20.0
@@ -63,6 +66,30 @@ def test_a_loop_that_has_yet_to_start_is_not_stuck(tmp_path: Path) -> None:
         with daemon:
             site.until(lambda: len(answers) >= len(watchers))
     assert set(answers) == {()}
+
+
+def test_a_survey_that_takes_very_long_does_not_fail_the_liveness_probe() -> None:
+    """A restart would only begin it again. Any other step counts as stuck by then."""
+    scene = Scene()
+    daemon = scene.process()
+    begun, go_on = threading.Semaphore(0), threading.Event()
+
+    def step() -> datetime:
+        begun.release()
+        assert go_on.wait(PATIENCE)
+        return scene.now() + timedelta(days=1)
+
+    process = Process(daemon.context, daemon.connection, PATIENCE, {SURVEY: step, "other": step})
+    process.start()
+    try:
+        assert all(begun.acquire(timeout=PATIENCE) for _ in range(2))
+        scene.clock.advance(timedelta(seconds=2 * STUCK_AFTER))
+        problems = process.unhealthy()
+    finally:
+        go_on.set()
+        process.stop()
+    assert "loop other is stuck" in problems
+    assert f"loop {SURVEY} is stuck" not in problems
 
 
 def test_stopping_does_not_wait_for_a_watcher(tmp_path: Path) -> None:

@@ -1,15 +1,17 @@
-"""Attempts within a minute draw from one survey of a large cluster, and still miss no veto."""
+"""Queues by evidence go by the last survey of a large cluster, and still miss no veto."""
 
 import pytest
 
 from chaosd.config.model import TargetKind
+from chaosd.daemon.surveyor import Surveyor
 from chaosd.kill.recent_surveys import refresh
 from chaosd.reasons import Code
 from chaosd.victims.target import Scope
 from tests.support import scenarios
-from tests.support.scenes.scene import Scene, codes, configured
+from tests.support.scenes.scene import Scene, codes, configured, policy
 
 MANY = 100
+QUEUE = policy(draw="evidence")
 
 
 def surveyed(count=MANY):
@@ -20,7 +22,7 @@ def surveyed(count=MANY):
         for number in range(count):
             scenarios.deployment(cluster, "shop", f"web-{number}", 2, opt_in=True)
 
-    scene = Scene(fill=fill)
+    scene = Scene(configured(QUEUE), fill)
     leader = scene.leader(without=("plan",))
     assert is_surveying(scene, leader)
     return scene, leader
@@ -38,12 +40,20 @@ def edit_all(scene, **metadata):
             item["metadata"].update(metadata)
 
 
-def test_a_large_survey_serves_for_a_minute():
+def test_a_large_survey_serves_until_the_next_is_due():
     scene, leader = surveyed()
-    scene.run(40)
+    scene.run(300)
     assert not is_surveying(scene, leader)
-    scene.run(21)
+    scene.run(91)
     assert is_surveying(scene, leader)
+
+
+def test_the_surveyor_spares_the_attempt_its_survey():
+    scene, leader = surveyed()
+    leader.context.surveys.forget()
+    scene.run(10)
+    Surveyor(leader.connection, leader.context).step()
+    assert not is_surveying(scene, leader)
 
 
 def test_a_small_cluster_is_surveyed_each_time():
@@ -54,7 +64,7 @@ def test_a_small_cluster_is_surveyed_each_time():
 
 def test_a_new_configuration_is_surveyed_again():
     scene, leader = surveyed()
-    scene.file.write(configured(seed="other"), "second")
+    scene.file.write(configured(QUEUE, seed="other"), "second")
     scene.run(20)
     assert is_surveying(scene, leader)
 

@@ -1,5 +1,6 @@
 """``after``: a workload meets a harsher failure only once it has survived a gentler one."""
 
+import dataclasses
 from datetime import timedelta
 
 import pytest
@@ -7,7 +8,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.daemon.explain import explain
-from chaosd.daemon.preflight import Preflight
+from chaosd.daemon.surveyor import Surveyor
 from chaosd.k8s.owner_keys import ACTIONS
 from chaosd.ledger.ledger import Verdict
 from chaosd.ledger.rules import note_forgiven, withdraw_failures
@@ -21,6 +22,7 @@ from tests.support.scenes.scene import Scene, codes, configured, policy
 from tests.support.tables import named_rows
 
 CRASH = policy("crash", action=Action.CRASH, after=("evict",), deadline=timedelta(minutes=2))
+BY_SURVEY = dataclasses.replace(CRASH, draw="evidence")
 FREEZE = policy(
     "freeze", action=Action.FREEZE, after=("evict", "crash"), hold=timedelta(seconds=10)
 )
@@ -33,8 +35,8 @@ def shop(cluster):
     scenarios.settle(cluster)
 
 
-def started(**options):
-    scene = Scene(configured(policy(), CRASH, FREEZE, helper=HELPER), shop)
+def started(crash=CRASH, **options):
+    scene = Scene(configured(policy(), crash, FREEZE, helper=HELPER), shop)
     return scene, scene.leader(without=("plan",), **options)
 
 
@@ -112,7 +114,7 @@ def test_a_list_that_goes_after_the_survey_no_longer_asks_for_a_crash():
         scene.settle()
 
     hook = Hook("GET /api/v1/namespaces/shop ", lambda: annotate({}), on_request=None)
-    scene, process = started(through=hook)
+    scene, process = started(BY_SURVEY, through=hook)
     annotate({ACTIONS: "evict, crash"})
     kill(scene, process, "web", "recovered")
     hook.arm(on_request=1)
@@ -150,7 +152,7 @@ def test_a_setup_that_changes_after_the_survey_has_to_survive_again():
         scene.settle()
 
     hook = Hook("GET /api/v1/namespaces/shop ", change, on_request=None)
-    scene, process = started(through=hook)
+    scene, process = started(BY_SURVEY, through=hook)
     kill(scene, process, "web", "survived")
     hook.arm(on_request=1)
     assert Code.NOT_EARNED in codes(process.attempt(policy="crash"))
@@ -187,7 +189,7 @@ def test_nothing_is_earned_while_the_history_cannot_be_read():
 def test_the_log_of_the_start_counts_only_workloads_that_have_earned_it():
     scene, process = started()
     kill(scene, process, "web", "survived")
-    Preflight(process.connection, process.context).step()
+    Surveyor(process.connection, process.context).step()
     *_, crash, freeze = (line for line in process.tape.lines if "Candidates now" in line)
     assert "1 of 1 workload." in crash
     assert "0 of 1 workload; 1 hasn't survived a prerequisite failure [notEarned]." in freeze
@@ -196,7 +198,7 @@ def test_the_log_of_the_start_counts_only_workloads_that_have_earned_it():
 def test_the_log_of_the_start_needs_no_permission_for_the_history():
     scene, process = started()
     scene.fault(do="status", status=403, path="chaosd-history", count=99)
-    Preflight(process.connection, process.context).step()
+    Surveyor(process.connection, process.context).step()
     *_, freeze = (line for line in process.tape.lines if "Candidates now" in line)
     assert "0 of 1 workload; 1 can't be read [unreadable]." in freeze
 

@@ -57,7 +57,7 @@ class _Log(Tape):
 
 
 class _LastingSurveys(RecentSurveys):
-    """Keeps a survey until a team changes something, instead of a minute. It would be the same."""
+    """Keeps a survey until a team changes something. A newer one would be the same."""
 
     @override
     def candidates(self, scope: Scope, target: Target, boot: float) -> Iterable[Candidate]:

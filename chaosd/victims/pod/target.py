@@ -1,15 +1,16 @@
 """Choose pods as victims."""
 
 from collections.abc import Callable, Iterable, Sequence
+from copy import copy
 from datetime import datetime
 from functools import partial
-from typing import override
+from typing import Self, override
 
 from msgspec.structs import astuple, replace
 
 from chaosd.actions import action_of_step
 from chaosd.api_client.cluster import ClusterClient
-from chaosd.config.model import BudgetMode, Configuration, Helper, TargetKind
+from chaosd.config.model import BudgetMode, Configuration, Helper, Policy, TargetKind
 from chaosd.k8s.meta import PARTS, WorkloadKey
 from chaosd.k8s.owner_keys import read_keys
 from chaosd.ledger.broken import BrokenPod
@@ -36,16 +37,16 @@ from chaosd.victims.pod.siblings import read_standbys
 from chaosd.victims.pod.strays import end_strays
 from chaosd.victims.pod.take import next_pod
 from chaosd.victims.pod.workers import HasRoute, has_no_route, read_harms
+from chaosd.victims.pod_labels import StaticLabels
 from chaosd.victims.recovery import read_recovery
 from chaosd.victims.serving import outage_reasons
-from chaosd.victims.shared_surveys import SharedSurveys
+from chaosd.victims.survey import SharedSurvey, Survey, find_names
 from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, Struck, Target, Undone
 from chaosd.victims.unseen import read_budgets
 from chaosd.victims.witness.identity import read_witness_pod_reasons
 from chaosd.victims.witness.search import WitnessSearch
 from chaosd.victims.workloads import (
-    Survey,
     candidate_of,
     read_namespace_state,
     read_unlisted_reasons,
@@ -57,27 +58,39 @@ class PodTarget(Target):
     """Pods of the workloads that opted in.
 
     ``own`` is the pod that this process runs in, as ``namespace/name``; empty outside the cluster.
-    ``has_route`` helps to tell a server from a worker. Only a command has ``surveys`` to share.
+    ``has_route`` helps to tell a server from a worker.
     """
 
     kind = TargetKind.POD
 
     def __init__(
-        self,
-        reads: ClusterClient,
-        own: str = "",
-        has_route: HasRoute = has_no_route,
-        surveys: SharedSurveys | None = None,
+        self, reads: ClusterClient, own: str = "", has_route: HasRoute = has_no_route
     ) -> None:
-        self._surveys = surveys
         self._has_route = has_route
         self._reads = reads
         self._own = own
+        self._shared: SharedSurvey | None = None
+        self._static_labels: StaticLabels = {}
+
+    def with_one_survey(self, policies: Sequence[Policy] | None = None) -> Self:
+        """Return a copy that surveys only once, for these policies or for all. Never for a kill."""
+        target = copy(self)
+        target._shared = SharedSurvey(partial(self._survey, self._static_labels), policies)
+        return target
+
+    def _survey(self, static: StaticLabels, scopes: Sequence[Scope]) -> Survey:
+        return Survey(self._reads, [Filter(scope, self._own) for scope in scopes], static)
+
+    def names(self, scope: Scope) -> Iterable[WorkloadKey]:
+        """The workloads to draw from. That costs less than ``candidates``, and judges nothing."""
+        return find_names(self._reads, Filter(scope, self._own))
 
     @override
     def candidates(self, scope: Scope, only: WorkloadKey | None) -> Iterable[Candidate]:
+        if only is None and self._shared:
+            return self._shared.candidates(scope)
         if only is None:
-            return Survey(self._reads, Filter(scope, self._own), self._surveys).candidates()
+            return (candidate for _, candidate in self._survey({}, [scope]))
         drawn = self.read(scope, only)
         if isinstance(drawn, Reason):
             return [Candidate(str(only), only, (drawn,))]

@@ -193,4 +193,4 @@ def test_pods_are_listed_once_for_all_workloads_that_lack_a_label() -> None:
     asked = scope(lab, select=Select(labels=Selector.parse("role=primary")))
     lab.asked()
     assert len(found(PodTarget(lab.reads).candidates(asked, None))) == 2
-    assert lab.asked().count("list /api/v1/namespaces/shop/pods") == 1
+    assert lab.asked().count("list /api/v1/pods") == 2  # the other is by the opt-in label

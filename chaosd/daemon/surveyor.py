@@ -1,0 +1,144 @@
+"""Survey the cluster for the policies that draw their victims, on a thread of its own.
+
+An attempt reads only what it draws. So the counts by reason come from here, and in a large cluster
+so does the order of ``draw: evidence``.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime, timedelta
+from functools import partial
+
+from chaosd.api_client.cluster import ClusterClient
+from chaosd.calls import CallFailed
+from chaosd.config.model import Configuration, Policy, TargetKind
+from chaosd.daemon.wiring import Connection
+from chaosd.kill.context import Context
+from chaosd.kill.log_events import Operation
+from chaosd.kill.recent_surveys import MIN_ELIGIBLE
+from chaosd.kill.survey import ELIGIBLE, share_survey
+from chaosd.ledger.store import LedgerStore
+from chaosd.outputs.pages.outlook import outlook
+from chaosd.reasons import has_permanent
+from chaosd.refusals import Exclusions
+from chaosd.review.candidate_checks import CandidateChecks
+from chaosd.review.track_record import QuestionRecords
+from chaosd.schedule.times import MeanTime
+from chaosd.victims.helper import describe_helper_readiness
+from chaosd.victims.target import Candidate, Scope, Target
+from chaosd.victims.unlisted import Unselected
+
+_STEP_INTERVAL = 2.0
+_LEAD_TIME = timedelta(minutes=1)
+"""How long before an attempt to count. Just after one, its own victim would distort the counts."""
+_COUNT_EVERY = timedelta(hours=1)
+
+type _Targets = Mapping[TargetKind, Target]
+
+
+class Surveyor:
+    """Logs what the configuration can do at the start, and counts candidates before attempts."""
+
+    def __init__(self, connection: Connection, context: Context) -> None:
+        self._connection = connection
+        self._context = context
+        self._has_logged_outlook = False
+        self._counted: dict[Policy, datetime] = {}
+
+    def step(self) -> datetime:
+        """Survey if that is due, and return the time of the next call. Raises CallFailed."""
+        context = self._context
+        configuration = context.loaded.configuration
+        if configuration is None or context.preflight.missing_permissions:
+            return context.after(_STEP_INTERVAL)
+        drawing = [policy for policy in configuration.policies if _draws_first(policy)]
+        now = context.clock.now()
+        if not self._has_logged_outlook:
+            self._has_logged_outlook = True
+            targets = share_survey(context.targets)
+            self._log_outlook(configuration, targets)
+            self._count(configuration, drawing, targets, now)
+        elif any(self._is_due(configuration, policy, now) for policy in drawing):
+            self._count(configuration, drawing, share_survey(context.targets, drawing), now)
+        context.surveys.forget_old(configuration, context.clock.boot())
+        return context.after(_STEP_INTERVAL)
+
+    def _is_near_attempt(self, policy: Policy, now: datetime) -> bool:
+        slot = self._context.plan.next_slots.get(policy.name)
+        return slot is not None and slot - now <= _LEAD_TIME
+
+    def _is_due(self, configuration: Configuration, policy: Policy, now: datetime) -> bool:
+        if not (self._context.leading and self._is_near_attempt(policy, now)):
+            return False
+        known = self._context.work.surveys.get(policy.name)
+        is_large = known is not None and known.counts.get(ELIGIBLE, 0) >= MIN_ELIGIBLE
+        is_needed = known is None or (is_large and policy.draw == "evidence")
+        interval = configuration.survey_every if is_needed else _COUNT_EVERY
+        counted = self._counted.get(policy)
+        return counted is None or not counted <= now < counted + interval
+
+    def _count(
+        self,
+        configuration: Configuration,
+        policies: Sequence[Policy],
+        targets: _Targets,
+        now: datetime,
+    ) -> None:
+        """Count each policy's candidates as an attempt would, and keep what a queue needs."""
+        context = self._context
+        if not (context.leading and (current := context.current)):
+            return
+        records = QuestionRecords(self._connection.history, context.clock)
+        pods = targets[TargetKind.POD]
+        self._counted = {it: at for it, at in self._counted.items() if it in policies}
+        for policy in policies:
+            scope = Scope(configuration, policy, now)
+            exclusions = Exclusions()
+            try:
+                record = records.of(policy, current.ledger, configuration)
+                checks = CandidateChecks(
+                    policy=policy,
+                    ledger=current.ledger,
+                    forbidden_namespaces=context.preflight.forbidden_namespaces,
+                    record=record,
+                    spare_reasons=partial(record.sparing.reasons, pods, scope),
+                )
+                for candidate in context.surveys.read(scope, pods, context.clock.boot()):
+                    if isinstance(candidate, Unselected):
+                        exclusions.by_code.update(
+                            {str(it): n for it, n in candidate.counts.items()}
+                        )
+                    else:
+                        exclusions.note(candidate.reasons or checks.first_reasons(candidate, now))
+            except CallFailed as error:
+                context.report.failed(Operation("survey policy", policy.name), error)
+                self._counted[policy] = now
+                continue
+            # Long before an attempt, "none is eligible" would go on showing after a fix.
+            if exclusions.by_code[ELIGIBLE] or self._is_near_attempt(policy, now):
+                context.surveyed(policy.name, exclusions.by_code)
+                self._counted[policy] = now
+
+    def _log_outlook(self, configuration: Configuration, targets: _Targets) -> None:
+        """Log in plain words what the configuration can do to this cluster."""
+        connection = self._connection
+        report = self._context.report
+        records = QuestionRecords(connection.history, connection.clock)
+        read = records.with_past(LedgerStore(connection.ledger), targets[TargetKind.POD])
+        namespaces = set[str]()
+
+        def read_and_note(scope: Scope, target: Target) -> Iterator[Candidate]:
+            for candidate in read(scope, target):
+                if not has_permanent(candidate.reasons):
+                    namespaces.add(candidate.workload.namespace)
+                yield candidate
+
+        for line in outlook(configuration, targets, connection.clock.now(), read_and_note).says:
+            report.noted(line)
+        self._context.preflight.candidate_namespaces = frozenset(namespaces)
+        for line in describe_helper_readiness(ClusterClient(connection.api), configuration):
+            report.noted(line)
+
+
+def _draws_first(policy: Policy) -> bool:
+    """Other policies are counted by the planner, or by each attempt."""
+    return policy.target is TargetKind.POD and not isinstance(policy.schedule, MeanTime)
