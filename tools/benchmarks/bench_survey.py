@@ -54,9 +54,8 @@ def measure(lab: Lab) -> Iterator[Figure]:
         against,
         is_watched=True,
     )
-    yield Figure("  of it, the survey: CPU", survey["cpu"], "s", decision["cpu"], "the decision")
-    share = 100 * scale.policies * survey["cpu"] / _SURVEY_EVERY
-    yield Figure(f"{scale.policies} policies, surveyed every 5 min each", share, "% of a core")
+    yield Figure("a survey: CPU", survey["cpu"], "s")
+    yield Figure("a survey every 5 min", 100 * survey["cpu"] / _SURVEY_EVERY, "% of a core")
 
 
 def _official(name: str, listed: official.ListCost, factor: float) -> Iterator[Figure]:

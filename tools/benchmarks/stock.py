@@ -5,6 +5,7 @@ server sends it, managedFields included. Nothing of it ever changes: no controll
 """
 
 from collections.abc import Iterator, Mapping
+from random import Random
 from typing import Any, NamedTuple
 
 from tools.benchmarks import big_nodes, big_pods
@@ -78,7 +79,11 @@ class Stock(NamedTuple):
         every = max(1, round(1 / self.opted_in))
         for number in range(self.deployments):
             home = _team(number % self.namespaces)
-            yield from _App(number, home, number % every == 0, self.nodes).objects()
+            # Each run of `every` has one that opts in, at a place that moves from run to run.
+            # A fixed place would put them all into a few namespaces, which are cheaper to list.
+            run, place = divmod(number, every)
+            is_opted_in = place == Random(run).randrange(min(every, self.deployments - run * every))
+            yield from _App(number, home, is_opted_in, self.nodes).objects()
 
 
 class _App(NamedTuple):
