@@ -28,6 +28,8 @@ from chaosd.victims.target import Candidate, Scope, Target
 from chaosd.victims.unlisted import Unselected
 
 _STEP_INTERVAL = 2.0
+_START_INTERVAL = 0.2
+"""People wait for the outlook, which follows the first check of permissions."""
 _LEAD_TIME = timedelta(minutes=1)
 """How long before an attempt to count. Just after one, its own victim would distort the counts."""
 _COUNT_EVERY = timedelta(hours=1)
@@ -49,7 +51,7 @@ class Surveyor:
         context = self._context
         configuration = context.loaded.configuration
         if configuration is None or context.preflight.missing_permissions:
-            return context.after(_STEP_INTERVAL)
+            return context.after(_STEP_INTERVAL if self._has_logged_outlook else _START_INTERVAL)
         drawing = [policy for policy in configuration.policies if _draws_first(policy)]
         now = context.clock.now()
         if not self._has_logged_outlook:

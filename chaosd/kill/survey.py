@@ -4,17 +4,17 @@ from collections import ChainMap, Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
-from typing import cast
+from typing import Protocol, cast, runtime_checkable
 
 from msgspec import Struct
 
 from chaosd.config.model import Configuration, Policy, TargetKind
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.owner_keys import WITNESS
 from chaosd.k8s.seen import Seen
 from chaosd.reasons import Code, Reasons, has_permanent
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.opt_in import is_vetoed_by_other_value
-from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.rate import rate_of
 from chaosd.victims.target import Candidate, Scope, Target
 from chaosd.victims.unlisted import UnlistedKind, Unselected
@@ -35,6 +35,17 @@ NOT_SELECTED = frozenset(
     }
 )
 """The reasons that a policy's selectors give."""
+
+
+@runtime_checkable
+class WorkloadTarget(Protocol):
+    """What the Target for pods offers beyond the interface of plug-ins."""
+
+    def names(self, scope: Scope) -> Iterable[WorkloadKey]:
+        """The workloads to draw from, without judging them. Raises CallFailed."""
+
+    def with_one_survey(self, policies: Sequence[Policy] | None = None) -> Target:
+        """Return a copy that surveys only once, for these policies or for all."""
 
 
 class ReasonCounts:
@@ -99,7 +110,7 @@ def share_survey(
 ) -> Mapping[TargetKind, Target]:
     """Return targets in which one survey serves these policies for pods, or all. Not for a kill."""
     pods = targets[TargetKind.POD]
-    if not isinstance(pods, PodTarget):
+    if not isinstance(pods, WorkloadTarget):
         return targets
     others = cast(dict[TargetKind, Target], targets)  # a ChainMap writes only to its first map
     return ChainMap({TargetKind.POD: pods.with_one_survey(policies)}, others)

@@ -36,10 +36,9 @@ def test_an_unreachable_api_server_is_waited_for(tmp_path: Path) -> None:
             with SandboxServer(site.cluster, port=port, api=site.api, controllers=None):
                 child.ready()
                 child.until(site.removals)
+                child.until(lambda: any(" pod every 1s" in line["event"] for line in child.lines))
                 child.terminate()
                 assert child.wait() == 0
-        events = [line["event"] for line in child.lines]
-        assert any(" pod every 1s" in event for event in events)
         assert child.words == []
 
 
