@@ -807,7 +807,7 @@ class Configuration(Keys):
     """One in this many evictions is followed by a [placebo run](report.md#placebo-runs). `0`:
     never."""
     survey_every: types.Duration = timedelta(minutes=5)
-    """How often workloads are read for `meanTimeBetweenKills`."""
+    """How often workloads are read for `meanTimeBetweenKills` and `draw: evidence`."""
     pause_after_outage: types.DurationOrZero = timedelta(minutes=5)
     """How long nothing is killed after the API server or chaosd was down for over 15 seconds."""
     halted: types.Flag = False

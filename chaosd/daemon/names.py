@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
-from itertools import chain, islice
+from itertools import islice
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed, Forbidden
@@ -24,8 +24,8 @@ from chaosd.k8s.names import (
 from chaosd.ledger.ledger import Ledger
 from chaosd.reasons import Code
 from chaosd.text import listed
-from chaosd.victims.shared_surveys import Unselected
 from chaosd.victims.target import Candidate, Scope
+from chaosd.victims.unlisted import Unselected
 from chaosd.victims.workloads import read_workload
 
 _MAY_NOT_BE_SURVEYED = frozenset({Code.NOT_OPTED_IN, Code.GONE})
@@ -166,7 +166,7 @@ def _search_of(policy: Policy) -> Hashable:
 
 def _keys_of(candidate: Candidate) -> Iterable[WorkloadKey]:
     if isinstance(candidate, Unselected):
-        return chain.from_iterable(candidate.keys.values())
+        return candidate.among
     return (candidate.workload,)
 
 
