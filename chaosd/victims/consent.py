@@ -8,13 +8,14 @@ etcd cluster has a guard of its own, and needs no consent. The draw, the last ch
 all ask here. What a witness then allows is in :mod:`chaosd.victims.witness.claims`.
 """
 
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 
 import msgspec
 
 from chaosd.actions import facts_of_policy, skips_drain
 from chaosd.config.model import Action, Policy, TargetKind
 from chaosd.history.revision import FullTemplateSpec
+from chaosd.k8s.budgets import Budget
 from chaosd.k8s.data import has_data_in_pod, is_stateful_set, keeps_data
 from chaosd.k8s.meta import ObjectMeta, WorkloadKey
 from chaosd.k8s.owner_keys import ACTIONS, ALLOW_DATA_LOSS, ALLOW_OUTAGE, has_consent, read_key
@@ -147,6 +148,16 @@ def _job_loss_reason(policy: Policy, hit: Hit, sign: str) -> Reason:
     return Reason(Code.JOB_LOSS_NOT_ALLOWED, detail)
 
 
+def is_outage(lost: int, ready: int, budgets: Iterable[tuple[Budget, int]]) -> bool:
+    """Whether a drain that evicts ``lost`` of a workload's ``ready`` pods leaves it none.
+
+    ``budgets`` has those that the drain respects, each with how many of the lost pods it covers.
+    """
+    return ready <= lost and all(
+        covered <= budget.status.disruptions_allowed for budget, covered in budgets
+    )
+
+
 def needs_a_serving_pod(scope: Scope, workload: Workload | None, pods: Sequence[Pod]) -> bool:
     """Whether nobody has allowed a node's kill to take these pods, if no other would serve."""
     is_allowed = scope.policy.node.allow_outage or _allows(workload, ALLOW_OUTAGE)
@@ -205,6 +216,13 @@ def may_stop_abruptly(policy: Policy) -> bool:
     """Whether a policy for pods may give one less time to shut down than it asks for."""
     is_harsh = facts_of_policy(policy).keeps_pod or policy.grace_period_seconds is not None
     return policy.target is TargetKind.POD and is_harsh
+
+
+def may_need_consent(policy: Policy, workload: WorkloadKey) -> bool:
+    """Whether a policy could do any harm to a candidate that needs consent."""
+    if policy.target is TargetKind.POD:  # a graceful eviction can only erase a StatefulSet's data
+        return may_stop_abruptly(policy) or is_stateful_set(workload)
+    return policy.target in (TargetKind.NODE, TargetKind.CONTROL_PLANE)
 
 
 def _allows(workload: Workload | None, key: str) -> bool:

@@ -21,6 +21,7 @@ from chaosd.risks.blockers.obstacles import (
 from chaosd.risks.blockers.record import Blocker, Cause, Drainer
 from chaosd.risks.cluster import KARPENTER
 from chaosd.text import several
+from chaosd.victims.consent import is_outage
 
 _LONG_GRACE_SECONDS = 600
 _MAX_START_SECONDS = 900
@@ -120,9 +121,9 @@ def forecast_upgrade(survey: Survey, ignored: Collection[Cause] = ()) -> Outlook
     for key, pods in survey.workloads.items():
         owner, source = _find_owner(survey, key)
         identity = {"owner": owner, "owner_from": source, "workload": str(key)}
-        if str(key) not in blocked and (why := _downtime_reason(key, pods)):
-            seconds = _downtime_seconds(key, pods)
-            down.append(Down(**identity, node=pods.nodes[0], seconds=seconds, why=why))
+        if str(key) not in blocked and (why := _downtime_reason(key, pods, ignored)):
+            node, seconds = (pods.ready_nodes or pods.nodes)[0], _downtime_seconds(key, pods)
+            down.append(Down(**identity, node=node, seconds=seconds, why=why))
         if pods.grace_seconds > _LONG_GRACE_SECONDS:
             slow.append(Slow(**identity, seconds=pods.grace_seconds))
     managers = Counter(map(survey.manager, survey.cluster.nodes))
@@ -212,18 +213,23 @@ def _find_owner(survey: Survey, key: WorkloadKey) -> tuple[str, str]:
     return survey.workloads[key].owner or survey.cluster.namespace_owner(key.namespace)
 
 
-def _downtime_reason(key: WorkloadKey, pods: WorkloadPods) -> str | None:
+def _downtime_reason(
+    key: WorkloadKey, pods: WorkloadPods, ignored: Collection[Cause]
+) -> str | None:
     """Why a workload is entirely down while its node is drained, or None if it isn't."""
-    if key.kind in _BATCH_KINDS or len(set(pods.nodes)) != 1:
+    if key.kind in _BATCH_KINDS or len(set(pods.ready_nodes or pods.nodes)) != 1:
         return None
-    count = len(pods.nodes)
     if key.kind == "Pod":
         return "no controller recreates the pod, so it is gone for good"
     if pods.has_local_volume:
         return "its volume is on that node: it waits until the node is back"
-    if not pods.is_served or (count > 1 and pods.is_covered):
+    count = len(pods.ready_nodes)
+    # Who ignores budgets drains past them.
+    covering = {} if Cause.BUDGET in ignored else pods.covering
+    if not (count and is_outage(count, count, ((it.budget, n) for it, n in covering.items()))):
         return None
-    return "its only pod" if count == 1 else f"all of its {several(count, 'pod')}"
+    noun = "pod" if count == len(pods.nodes) else "Ready pod"
+    return f"its only {noun}" if count == 1 else f"all of its {several(count, noun)}"
 
 
 def _downtime_seconds(key: WorkloadKey, pods: WorkloadPods) -> int | None:

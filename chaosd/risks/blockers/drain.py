@@ -90,8 +90,8 @@ class WorkloadPods(Struct):
     start_seconds: float = 0
     """From creation to Ready, for the slowest pod."""
     grace_seconds: int = 0
-    is_served: bool = False
-    is_covered: bool = False
+    covering: dict[CoveredPods, int] = field(default_factory=dict)
+    """How many of its Ready pods each budget covers."""
     has_local_volume: bool = False
     held: dict[Obstacle, HeldPods] = field(default_factory=dict)
 
@@ -107,7 +107,6 @@ class Survey(Struct, kw_only=True):
     cluster: Cluster
     now: datetime
     budgets: SelectorIndex[CoveredPods] = field(default_factory=SelectorIndex)
-    services: SelectorIndex[None] = field(default_factory=SelectorIndex)
     local_claims: frozenset[str] = frozenset()
     protected_nodes: dict[str, tuple[str, str]] = field(default_factory=dict)
     workloads: dict[WorkloadKey, WorkloadPods] = field(default_factory=dict)
@@ -167,10 +166,10 @@ class Survey(Struct, kw_only=True):
             workload.ready_nodes.append(node)
             seconds = ((pod.ready_since or pod.created) - pod.created).total_seconds()
             workload.start_seconds = max(workload.start_seconds, seconds)
+            for covered in budgets:
+                workload.covering[covered] = workload.covering.get(covered, 0) + 1
         grace = pod.spec.termination_grace_period_seconds or 0
         workload.grace_seconds = max(workload.grace_seconds, grace)
-        workload.is_served = workload.is_served or bool(self.services.of(pod.namespace, pod.labels))
-        workload.is_covered = workload.is_covered or any(map(_keeps_a_pod, budgets))
         workload.has_local_volume |= self._has_local_volume(pod)
 
     def _check_termination(self, pod: DrainedPod, workload: WorkloadPods) -> None:
@@ -252,11 +251,6 @@ def _may_return(pod: DrainedPod) -> bool:
         if toleration.key in ("", CORDON.key) and are_tolerated((CORDON,), (toleration,)):
             return pod.owner is not None
     return False
-
-
-def _keeps_a_pod(covered: CoveredPods) -> bool:
-    status = covered.budget.status
-    return status.desired_healthy > 0 or status.disruptions_allowed == 0
 
 
 def _check_manifest(pod: DrainedPod, workload: WorkloadPods) -> None:

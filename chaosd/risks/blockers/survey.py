@@ -16,7 +16,6 @@ from chaosd.k8s.karpenter import DO_NOT_DISRUPT
 from chaosd.k8s.meta import Object, Record, WorkloadKey
 from chaosd.k8s.nodes import Node
 from chaosd.k8s.pods import PodStatus
-from chaosd.k8s.selector import from_label_selector
 from chaosd.k8s.volumes import PersistentVolume
 from chaosd.risks.blockers.blockers import permanent_blockers
 from chaosd.risks.blockers.drain import CoveredPods, DrainedPod, Survey
@@ -24,7 +23,7 @@ from chaosd.risks.blockers.record import Blocker, Cause
 from chaosd.risks.blockers.unblock import add_fixes, is_about_budgets
 from chaosd.risks.cluster import KARPENTER, Cluster, NodeSummary, manager_of
 from chaosd.risks.compactor import Compactor, only_readiness, pod_metadata
-from chaosd.risks.objects import Budget, Service
+from chaosd.risks.objects import Budget
 from chaosd.risks.scan import MAX_FINDINGS_PER_RULE, Reader
 from chaosd.risks.shelf import Shelf
 
@@ -34,7 +33,6 @@ ESSENTIALS = (resources.PODS, resources.BUDGETS, *_WORKLOADS)
 _MAX_SINGLE_NAMESPACES = 10
 _NEEDED_FOR = {
     "nodes": "who upgrades the nodes, Karpenter's annotations, and where pods can move",
-    "services": "which workloads are down during a drain",
     "persistentvolumes": "which pods have a volume on their node",
     "namespaces": "the owners that namespaces name",
 }
@@ -62,9 +60,6 @@ def read_survey(reader: Reader, *, all_nodes: bool) -> Survey:
     survey = Survey(cluster=structs.replace(reader.cluster, nodes={}), now=reader.now())
     _read_nodes(reader, survey)
     _add_budgets(survey, reader.unique_items(resources.BUDGETS, Budget))
-    for service in reader.unique_items(resources.SERVICES, Service):
-        if service.ports and (selector := from_label_selector(service.label_selector)):
-            survey.services.add(service.namespace, selector, None)
     volumes = reader.unique_items(resources.PERSISTENT_VOLUMES, PersistentVolume)
     survey.local_claims = frozenset(
         each.claim for each in volumes if _is_local(each, survey.cluster)
@@ -139,7 +134,7 @@ def lasting_blockers(
 def _survey_by_namespace(reader: Reader, *, all_nodes: bool) -> Iterator[Survey]:
     """Yield a survey of each namespace, and then one of the nodes alone, to save memory.
 
-    They know no Services and no volumes.
+    They know no volumes.
     """
     nodes = Survey(cluster=structs.replace(reader.cluster, nodes={}), now=reader.now())
     _read_nodes(reader, nodes)

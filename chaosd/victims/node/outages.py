@@ -12,6 +12,7 @@ from chaosd.k8s.pods import Pod, Taint
 from chaosd.k8s.scheduling import is_tolerated
 from chaosd.k8s.workloads import Workload
 from chaosd.victims.budgets import budgets_of
+from chaosd.victims.consent import is_outage
 from chaosd.victims.node.blockers import Owned, is_left_by_drain
 from chaosd.victims.target import SuddenLoss
 from chaosd.victims.workloads import BARE
@@ -48,8 +49,7 @@ def find_last_pods(
     return {
         key: pods
         for key, pods in _ready_pods(owned, stops_machine=stops_machine).items()
-        if _are_all_ready_pods(pods, workloads.get(key), count_ready)
-        and _may_go_at_once(pods, budgets)
+        if _are_last_pods(pods, workloads.get(key), budgets, count_ready)
     }
 
 
@@ -98,19 +98,16 @@ def _ready_pods(
     return ready
 
 
-def _are_all_ready_pods(
-    pods: Sequence[Pod], workload: Workload | None, count_ready: Callable[[WorkloadKey], int | None]
+def _are_last_pods(
+    pods: Sequence[Pod],
+    workload: Workload | None,
+    budgets: Sequence[Budget],
+    count_ready: Callable[[WorkloadKey], int | None],
 ) -> bool:
     if workload is None:
         return False
     counts = workload.counts
     total = count_ready(workload.key) if counts.ready is None else counts.ready
     total = counts.desired if total is None else total
-    return total is not None and total <= len(pods)
-
-
-def _may_go_at_once(pods: Sequence[Pod], budgets: Sequence[Budget]) -> bool:
-    return all(
-        sum(bool(budgets_of(pod, [budget])) for pod in pods) <= budget.status.disruptions_allowed
-        for budget in budgets
-    )
+    covered = ((it, sum(bool(budgets_of(pod, [it])) for pod in pods)) for it in budgets)
+    return total is not None and is_outage(len(pods), total, covered)

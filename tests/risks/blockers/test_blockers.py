@@ -73,7 +73,7 @@ def budget(
 
 
 def survey_of(*items: DrainedPod | Budget, manager: str = "", cordoned: str = "") -> Survey:
-    """Two nodes, a and b. A Service selects every pod."""
+    """Two nodes, a and b."""
     taint = Taint("node.kubernetes.io/unschedulable", effect="NoSchedule")
     nodes = {
         name: NodeSummary({"pool": name}, (taint,) * (name == cordoned), manager) for name in "ab"
@@ -81,7 +81,6 @@ def survey_of(*items: DrainedPod | Budget, manager: str = "", cordoned: str = ""
     survey = Survey(
         cluster=Cluster(live=True, nodes=nodes), now=NOW, local_claims=frozenset({"shop/local"})
     )
-    survey.services.add("shop", Selector(), None)
     for item in items:
         if isinstance(item, Budget):
             survey.budgets.add("shop", item.selector or Selector(), CoveredPods(item))
@@ -269,8 +268,13 @@ def test_which_workloads_are_down_and_for_how_long(
     assert [(down.seconds, down.why) for down in forecast(*items).down] == expected
 
 
-def test_a_workload_without_a_service_is_not_listed_as_down() -> None:
-    assert forecast(pod(namespace="batch")).down == ()
+def test_a_workload_without_a_service_is_down_too() -> None:
+    """The daemon spares its node, whether or not it has a Service."""
+    assert len(forecast(pod(namespace="batch")).down) == 1
+
+
+def test_who_ignores_budgets_is_told_of_the_outages_that_they_prevent() -> None:
+    assert forecast(budget(), pod(), pod(), ignored=[Cause.BUDGET]).down
 
 
 def test_long_grace_periods_are_slow() -> None:
