@@ -113,6 +113,7 @@ def _predict_service_check(
     """Predict the check of the Service while pods are taken away or crashed."""
     serving = destination.serving
     observed = _invent_flawless_samples(destination, _RECOVERY_SECONDS)
+    observed = replace(observed, is_crash=facts_of_policy(policy).ends_container)
     check = check_service(serving, destination.route, observed, subject.replicas)
     shown = Shown(checks={str(subject.workload): with_ports(check, serving)})
     # Requests in flight are tested only if the owner has named a slow path, and one pod is evicted.

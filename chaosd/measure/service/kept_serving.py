@@ -610,6 +610,7 @@ def _pass_if_observed(check: ServiceCheck, serving: Serving, observed: Observed)
         may_pass_proxy = check.proxied and check.cause is CheckCause.TEMPORARY_ERROR
         if check.cause is CheckCause.OWNERS_PATH or may_pass_proxy:
             return _not_measured(check, f"{check.why}, and {serving.why_unprobed}", check.cause)
-        why = f"a new pod may answer with errors, because {serving.why_unprobed}"
+        starting = "a restarted container" if observed.is_crash else "a new pod"
+        why = f"{starting} may answer with errors, because {serving.why_unprobed}"
         return _not_measured(check, why, CheckCause.UNPROBED)
     return replace(check, served=Served.YES)
