@@ -67,7 +67,8 @@ def _selection_first(reason: Reason) -> tuple[bool, bool]:
     return left_out is not LeftOut.BY_SELECTOR, left_out is None
 
 
-def _is_never_meant(reason: Reason) -> bool:
+def is_never_meant(reason: Reason) -> bool:
+    """Whether the reason says that the policy was never meant to kill this."""
     return reason.facts.left_out is not None
 
 
@@ -97,13 +98,13 @@ def _counted(count: int, predicate: str) -> str:
 def main_pod_reason(by_pod: Iterable[Reasons]) -> Reasons:
     """One reason against a workload's pods, if possible against a pod that the policy selects."""
     excluded = filter(None, by_pod)
-    return min(excluded, key=lambda reasons: any(map(_is_never_meant, reasons)), default=())[:1]
+    return min(excluded, key=lambda reasons: any(map(is_never_meant, reasons)), default=())[:1]
 
 
 def drawn_reasons(workloads: Sequence[str], rejections: Iterable[Reason]) -> Reasons:
     """The reasons of an attempt that drew these workloads, and could kill in none."""
     words = f"{_with_verb(workloads)} skipped"
-    own = sorted(dict.fromkeys(rejections), key=_is_never_meant)
+    own = sorted(dict.fromkeys(rejections), key=is_never_meant)
     return (Reason(Code.NO_CANDIDATE, words), *own[:_MAX_REASONS])
 
 
@@ -116,8 +117,8 @@ def summary_of(reasons: Reasons) -> str | None:
 def real_reasons(reasons: Reasons) -> Reasons:
     """An attempt's reasons, without its summary and those of pods that it never meant to kill."""
     own = tuple(reason for reason in reasons if reason.code is not Code.NO_CANDIDATE)
-    if own and not _is_never_meant(own[0]):
-        return tuple(reason for reason in own if not _is_never_meant(reason))
+    if own and not is_never_meant(own[0]):
+        return tuple(reason for reason in own if not is_never_meant(reason))
     return own
 
 

@@ -8,9 +8,9 @@ import typer
 
 from chaosd.cli.explain_check import check_workload
 from chaosd.cli.explain_text import choose_fields
-from chaosd.cli.namespace_option import find_meant_target, narrow_target
+from chaosd.cli.namespace_option import narrow_target
 from chaosd.cli.options import AllNamespaces, NameArgument, PolicyName, join_name
-from chaosd.cli.output import Failed, OtherCommandMeant, UsageError, note
+from chaosd.cli.output import Failed, UsageError, note
 from chaosd.cli.session import Session, command
 from chaosd.cli.status import read_status
 from chaosd.config.model import Configuration
@@ -21,7 +21,7 @@ from chaosd.k8s.names import CLUSTER_SCOPED, parse_name
 from chaosd.reasons import Reason
 from chaosd.victims.rights import find_missing_permissions, forbidden_namespace_reasons
 
-_TARGET = "namespace/Kind/name, namespace/pod-name, Node/NAME or Etcd/NAME. Default: all."
+_TARGET = "A namespace, namespace/Kind/name, namespace/pod, Node/NAME or Etcd/NAME. Default: all."
 
 Target = Annotated[str, typer.Argument(metavar="TARGET", help=_TARGET)]
 _CHECK = "Send the workload the test requests that precede a kill, and show what they got."
@@ -48,14 +48,11 @@ def explain(
     target = join_name(target, name)
     if check:
         _validate_check(target, policy)
-    if target and not all_namespaces:
+    if not all_namespaces and (target or _may_ask_about_namespace(session)):
         session, target = narrow_target(session, target)
-    elif not target and _asks_about_namespace(session):
-        problem = "explain shows one workload or all, and --namespace is where chaosd runs"
-        raise OtherCommandMeant(problem, {"namespace": ""})
     configuration = session.configuration
     asked = replace(configuration, policies=(session.policy(policy),)) if policy else configuration
-    connection = session.connection.for_command(asked, is_named=bool(target))
+    connection = session.connection.for_command(asked, is_named="/" in target)
     status, ledger = read_status(session)
     if check:
         check_workload(session, target, ledger)
@@ -88,11 +85,9 @@ def _validate_check(target: str, policy: str) -> None:
         raise UsageError("--check sends the same requests for every policy: leave out --policy")
 
 
-def _asks_about_namespace(session: Session) -> bool:
+def _may_ask_about_namespace(session: Session) -> bool:
     """With a file of one's own, ``-n`` may instead be where that is going to be installed."""
-    if not session.named_namespace or (session.file and not session.access.in_cluster):
-        return False
-    return find_meant_target(session, "") is not None
+    return not session.file or session.access.in_cluster
 
 
 def _find_forbidden_namespaces(

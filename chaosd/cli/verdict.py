@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from chaosd.calls import CallFailed, ServerFault, Unanswered
 from chaosd.cli.junit import Case, render_junit
-from chaosd.cli.output import Failed, describe_error, note
+from chaosd.cli.output import Failed, describe_error, note, write
 from chaosd.cli.requests import (
     ANSWER_SECONDS,
     GOES_ON,
@@ -35,6 +35,7 @@ from chaosd.evidence.wording.account import Account, Word, tell_intent
 from chaosd.evidence.wording.conclusion import conclude
 from chaosd.evidence.wording.next_step import WAIT
 from chaosd.history.kinds import kind_of_failure
+from chaosd.history.records import whole_record
 from chaosd.kill.attempt import BEGUN
 from chaosd.kill.measurement_plan import is_measured
 from chaosd.ledger.ledger import CHECKING_BALANCER, Intent, Request, Result
@@ -43,6 +44,7 @@ from chaosd.ledger.store import LedgerUnusable
 from chaosd.ledger.verbs import describe_victim, verb
 from chaosd.ledger.witness_rules import awaited_workloads
 from chaosd.ledger.witnessed import Witnessed
+from chaosd.outputs.pages.node_fates import format_fates
 from chaosd.outputs.status import LEASE_LOST
 from chaosd.refusals import next_step, summary_of
 from chaosd.text import as_sentence
@@ -327,6 +329,10 @@ def run_for_verdict(
         lines = (*state.account.body, *(state.more if is_verbose else ()))
         details = (f"  {line}" for line in lines)
         session.print_change(as_document(wait.answer, state), state.account.headline, *details)
+        intent = wait.answer.intent
+        if not session.json and intent and (kill := whole_record(intent)):
+            for line in format_fates(kill, state.result, is_verbose):
+                write(f"  {line}")  # wrapping would break the table
     raise typer.Exit(INTERRUPTED if is_interrupted else state.ending.exit_code)
 
 

@@ -211,7 +211,11 @@ class Api:
         configuration = self.configuration()
         now = self.now
         seed = context.known_seed(configuration)
-        rates = context.plan.rates
+        rates = {
+            policy.name: context.refused.correct_rates(policy, surveyed)
+            for policy in configuration.policies
+            if (surveyed := context.plan.rates.get(policy.name)) is not None
+        }
         ledger = self._ledger()
         cache_key = configuration, seed, rates, ledger.revision, f"{now:%F %R}"
         with self._forecast_lock:

@@ -16,7 +16,6 @@ from chaosd.kill.context import Context
 from chaosd.kill.log_events import Operation
 from chaosd.kill.recent_surveys import MIN_ELIGIBLE
 from chaosd.kill.survey import ELIGIBLE, share_survey
-from chaosd.ledger.store import LedgerStore
 from chaosd.outputs.pages.outlook import outlook
 from chaosd.reasons import has_permanent
 from chaosd.refusals import Exclusions
@@ -124,8 +123,7 @@ class Surveyor:
         """Log in plain words what the configuration can do to this cluster."""
         connection = self._connection
         report = self._context.report
-        records = QuestionRecords(connection.history, connection.clock)
-        read = records.with_past(LedgerStore(connection.ledger), targets[TargetKind.POD])
+        read = connection.previews(is_cheap=True).read
         namespaces = set[str]()
 
         def read_and_note(scope: Scope, target: Target) -> Iterator[Candidate]:

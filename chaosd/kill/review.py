@@ -28,8 +28,18 @@ class NoBaseline(Exception):
         self.ends_attempt = ends_attempt
 
 
-class Review(Protocol):
-    """The questions of one attempt, in the order in which it asks. Each can raise CallFailed."""
+class PastKillChecks(Protocol):
+    """What the examination of a victim asks about earlier kills. Each can raise CallFailed."""
+
+    def spare_reasons(self, scope: Scope, workloads: Sequence[str], revision: Revision) -> Reasons:
+        """Return a reason for each workload that is known not to survive the scope's policy."""
+
+    def victim_reasons(self, workload: Candidate, examined: Examined) -> Reasons:
+        """Return what earlier kills have against a victim that was just read in full."""
+
+
+class Review(PastKillChecks, Protocol):
+    """The other questions of one attempt, in their order. Each can raise CallFailed."""
 
     def screen(self, ledger: Ledger, workload: Candidate) -> Reasons:
         """Return why a workload isn't eligible, its own reasons first. Its pods aren't read."""
@@ -39,12 +49,6 @@ class Review(Protocol):
 
     def has_time_for(self, workload: Candidate) -> bool:
         """Whether a drawn workload is still worth trying, after baselines that have failed."""
-
-    def spare_reasons(self, scope: Scope, workloads: Sequence[str], revision: Revision) -> Reasons:
-        """Return a reason for each workload that is known not to survive the scope's policy."""
-
-    def victim_reasons(self, workload: Candidate, examined: Examined) -> Reasons:
-        """Return what earlier kills have against a victim that was just read in full."""
 
     def take_baseline(
         self, workload: Candidate, pods: Sequence[Candidate], examined: Examined, seed: str

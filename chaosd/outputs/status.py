@@ -42,7 +42,9 @@ from chaosd.refusals import real_reasons, summary_of
 from chaosd.schedule.windows import Opening, opening, strikeable_until
 from chaosd.victims.etcd.drill.status import DrillStatus, gate_reasons
 from chaosd.victims.etcd.health import ClusterHealth, with_open_intents
+from chaosd.victims.helper import failed_reboot_reasons
 from chaosd.victims.kinds import kind_of
+from chaosd.victims.target import Scope
 
 MAX_OUTCOMES_SHOWN = 20
 """How many finished actions a status lists."""
@@ -628,7 +630,7 @@ def current_status(context: Context) -> Status:
         known=StatusInputs(
             holder=context.holder,
             activity=Activity(context.work.attempts, context.plan.next_slots, obstacles=obstacles),
-            surveys=context.work.surveys,
+            surveys=_correct_surveys(context),
             kill_intervals=context.plan.kill_intervals if context.leading else {},
             etcd=tuple((context.etcd.clusters or {}).values()),
             restore_drill=context.etcd.drill,
@@ -895,6 +897,17 @@ def _policies(
     )
 
 
+def _correct_surveys(context: Context) -> dict[str, Survey]:
+    """Each policy's newest survey, with what its last attempts found."""
+    surveys = {}
+    for name, survey in context.work.surveys.items():
+        if policy := context.policy(name):
+            rates = context.plan.rates.get(name)
+            counts = context.refused.correct_counts(policy, survey.counts, rates)
+            surveys[name] = replace(survey, counts=counts)
+    return surveys
+
+
 def _policy(
     policy: Policy,
     configuration: Configuration,
@@ -911,11 +924,18 @@ def _policy(
     next_slot = known.activity.next_slots.get(policy.name)
     intents = [intent for intent in ledger.all_intents() if intent.policy == policy.name]
     killed = [kill for kill in intents if kill.result is Result.KILLED and not kill.dry_run]
+    no_reboot: Reasons = ()
+    if policy.action is Action.REBOOT:
+        no_reboot = failed_reboot_reasons(Scope(configuration, policy, now).with_ledger(ledger))
+    counts = dict(survey.counts) if survey else {}
+    if no_reboot and "eligible" in counts:  # the survey is older than that failure
+        counts["noHelper"] = counts.get("noHelper", 0) + counts.pop("eligible")
     against = (
         *general,
         *admit(conditions, configuration, policy, "", now),
         *dict.fromkeys(reason for reasons in etcd_reasons for reason in reasons),
         *gate_reasons(known.restore_drill, policy),
+        *no_reboot,
         *(
             [FORBIDDEN_EVERYWHERE]
             if policy.name in known.activity.obstacles.forbidden_policies
@@ -936,7 +956,7 @@ def _policy(
         last_attempt=_last_attempt(intents, known.activity.attempts.get(policy.name)),
         last_kill=max((kill.settled_at for kill in killed if kill.settled_at), default=None),
         kill_interval=known.kill_intervals.get(policy.name),
-        candidates=survey.counts if survey else {},
+        candidates=counts,
         surveyed_at=survey.at if survey else None,
         unknown="" if against else _unchecked_etcd(policy, known.etcd, now),
     )

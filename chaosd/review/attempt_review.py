@@ -100,11 +100,7 @@ class AttemptReview:
 
     def victim_reasons(self, workload: Candidate, examined: Examined) -> Reasons:
         """Return what earlier kills have against a victim that was just read in full."""
-        # These may have changed since the survey.
-        current = replace(
-            workload.with_revision(examined.revision), annotations=examined.annotations
-        )
-        return self._record.reasons(current) or self._spare_now(examined.impact.workloads)
+        return self._record.victim_reasons(workload, examined, self._spare_now)
 
     def take_baseline(
         self, workload: Candidate, pods: Sequence[Candidate], examined: Examined, seed: str

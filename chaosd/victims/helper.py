@@ -23,7 +23,7 @@ from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, NamedTuple
 
-from chaosd.actions import Need, facts_of_policy, facts_of_step
+from chaosd.actions import Need, facts_of_policy, facts_of_step, skips_drain
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import (
     Answered,
@@ -35,7 +35,7 @@ from chaosd.calls import (
     NotSent,
     ServerFault,
 )
-from chaosd.config.model import Configuration, Helper, TargetKind
+from chaosd.config.model import Action, Configuration, Helper, TargetKind
 from chaosd.k8s.mesh import OPT_OUT_ANNOTATIONS, OPT_OUT_LABELS
 from chaosd.k8s.meta import NODE
 from chaosd.k8s.pods import HELPER_LABEL, INTENT_LABEL, Phase, Pod, Terminated
@@ -44,7 +44,7 @@ from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import clipped
 from chaosd.victims.helper_reach import REQUESTED_MEBIBYTES, REQUESTED_MILLICORES
 from chaosd.victims.helper_steps import call_off_detail
-from chaosd.victims.target import Struck
+from chaosd.victims.target import Scope, Struck
 from chaosd.victims.timing import not_after
 
 NAME = "chaosd-helper-"
@@ -462,3 +462,17 @@ def _suggest_fix(error: CallFailed, namespace: str) -> str:
         command = f"oc adm policy add-scc-to-user privileged -z default -n {namespace}"
         return f"; allow it with: {command}"
     return ""
+
+
+def failed_reboot_reasons(scope: Scope) -> Reasons:
+    """A reason not to drain a node for a reboot, if the last one failed with the same helper."""
+    failed, policy = scope.failed_reboot, scope.policy
+    # Without a drain, another try costs nothing.
+    drains_first = policy.action is Action.REBOOT and not skips_drain(policy)
+    if not (drains_first and failed and failed.helper == scope.configuration.helper):
+        return ()
+    detail = (
+        f"the last reboot failed: {failed.steps[-1].detail}. Correct helper.image, or fix the cause"
+        f" and run: chaosd forgive {failed.workload}"
+    )
+    return (Reason(Code.NO_HELPER, detail),)

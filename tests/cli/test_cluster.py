@@ -35,8 +35,8 @@ def test_check_prints_json(shop: Shop) -> None:
     answer = shop.say("check", shop.file, "--cluster", "-o", "json").json
     assert (answer["mistakes"], answer["missing"]) == ([], [])
     web, mean = answer["outlook"]["policies"]
-    assert (web["workloads"], web["eligible"], mean["eligible"]) == (2, 1, 2)
-    assert mean["aWeek"] == 14
+    assert (web["workloads"], web["eligible"], mean["eligible"]) == (2, 1, 1)
+    assert (mean["aWeek"], mean["counts"]["disruptionBudget"]) == (7, 1)
 
 
 def test_a_missing_permission_names_its_rule(shop: Shop) -> None:

@@ -76,3 +76,13 @@ def test_outside_its_pod_explain_asks_no_cloud(shop: Shop, node: str) -> None:
         answer = shop.say("explain", node, "--file", shop.file, **dict.fromkeys(names, cloud))
     said = " ".join(answer.out.split())
     assert (asked, "its cloud instance was not checked from here" in said) == ([], True)
+
+
+def test_explain_has_a_row_for_each_workload_of_a_node(shop: Shop, node: str) -> None:
+    row = f"{SINGLE} 1 evicted; no other pod is Ready"
+    refused = words(shop, "explain", node, "--file", shop.file)
+    assert "workload pods if the node were eligible " + row in refused
+    shop.file.write_text(WITH_OUTAGES)
+    assert "workload pods what would happen " + row in words(
+        shop, "explain", node, "--file", shop.file
+    )

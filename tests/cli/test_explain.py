@@ -179,3 +179,13 @@ def test_a_kind_that_shares_its_name_is_found_by_its_group(shop: Shop) -> None:
     assert (asked.code, "there is no StatefulSet db" in asked.err) == (2, True)
     for name in (theirs, "shop/db-0"):
         assert "StatefulSet.apps.kruise.io is not among" in explained(shop, name).out
+
+
+def test_a_namespace_stands_for_its_workloads(shop: Shop) -> None:
+    with shop.cluster.lock:
+        scenarios.namespace(shop.cluster, "other")
+        scenarios.deployment(shop.cluster, "other", "mail", 2, opt_in=True)
+        scenarios.settle(shop.cluster)
+    answer = shop.say("explain", "other", "--file", shop.file, "-o", "json").json
+    names = {it["workload"] for policy in answer["policies"] for it in policy["workloads"]}
+    assert (answer["namespace"], names) == ("other", {"other/Deployment/mail"})

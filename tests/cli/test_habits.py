@@ -49,7 +49,7 @@ def test_commands_that_read_take_n_as_the_workloads(shop, run, name):
 def test_n_alone_narrows_to_that_namespace(shop, run):
     scenarios.deployment(shop.cluster, "other", "web", 2, opt_in=True)
     assert reported(run("report -n other -o json")) == ["other/Deployment/web"]
-    assert offered(shop.say("explain", "-n", "other")) == "explain"
+    assert "so this is about other" in shop.say("explain", "-n", "other").err
     assert run("explain -n other").code == 0  # a preview of a second installation
 
 

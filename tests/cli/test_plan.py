@@ -134,9 +134,23 @@ def test_an_offline_plan_equals_the_plan_in_a_cluster(shop: Shop) -> None:
     assert offline.json != chaosd(*words, "--seed", "other", "--workloads", "-", stdin=names).json
 
 
+def open_budget(shop: Shop) -> None:
+    with shop.cluster.edit("poddisruptionbudgets.policy", "shop", "api") as item:
+        item["spec"]["minAvailable"] = 1
+    with shop.cluster.lock:
+        scenarios.settle(shop.cluster)
+
+
+def test_a_workload_that_each_attempt_refuses_is_not_planned(shop: Shop) -> None:
+    answer = shop.say("plan", config(shop.folder, MEAN), "--days", 30, "-o", "json")
+    assert {planned["workload"] for planned in answer.json} == {WEB}
+    assert "would refuse them: shop/Deployment/api" in " ".join(answer.err.split())
+
+
 def test_a_victim_that_hurts_others_is_not_planned_until_forgiven(
     shop: Shop,
 ) -> None:
+    open_budget(shop)
     shy = "shop/Deployment/shy"
     fell = Bystanders(watched=1, hurt=(Hurt(shy, restarts=1, calm=86_400),), seconds=60)
     (kill,) = shop.unrecovered().intents.values()
@@ -191,6 +205,7 @@ OFTEN = FILE.replace('{cron: "0 10 * * TUE"}', "{every: 10m}") + "limits: {perDa
 
 def test_plan_and_check_agree_on_what_the_cooldown_leaves(shop: Shop) -> None:
     """Two workloads, each killed every 70 minutes: seven times in a working day."""
+    open_budget(shop)
     file = config(shop.folder, OFTEN)
     plan = " ".join(shop.say("plan", file).out.split())
     check = " ".join(shop.say("check", file, "--cluster").out.split())
@@ -208,7 +223,7 @@ def test_without_a_cooldown_every_attempt_is_a_kill(shop: Shop) -> None:
 
 def test_the_plan_says_if_a_policy_selects_nothing(shop: Shop) -> None:
     file = config(shop.folder, FILE + "    select: {names: absent}\n")
-    assert "tuesdays: It selects no workload now" in shop.say("plan", file).out
+    assert "tuesdays: It selects no workload that it may kill" in shop.say("plan", file).out
 
 
 @pytest.mark.parametrize("schedule", ["{every: 1h}", "{meanTimeBetweenKills: 6h}"])

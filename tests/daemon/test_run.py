@@ -163,7 +163,7 @@ def test_startup_logs_what_the_configuration_can_do(tmp_path: Path) -> None:
         with Child(site, launch=Executed) as child:
             child.ready()
             page = child.get("/")
-            child.until(lambda: "  Candidates now: 2 of 2 workloads." in _events(child))
+            child.until(lambda: "  Candidates now: at most 2 of 2 workloads." in _events(child))
             child.terminate()
             assert child.wait() == 0
     wished = child.said("a permission is missing", required=False)

@@ -139,3 +139,18 @@ def test_a_node_is_spared_for_a_workload_that_did_not_survive_a_drain(
         with scene.cluster.edit("nodes", "", name) as node:
             node["metadata"]["labels"]["chaosd.io/enabled"] = opted_in
     assert (Code.NOT_SURVIVED in codes(process.attempt(policy="nodes"))) is is_spared
+
+
+def test_explain_names_the_failure_that_a_drain_would_repeat() -> None:
+    chosen = configured(policy(schedule=SELDOM), drains.drains(schedule=SELDOM))
+    scene, process = drains.begun(configuration=chosen)
+    with scene.cluster.edit("deployments.apps", "shop", "web") as deployment:
+        deployment["metadata"].setdefault("labels", {})["chaosd.io/enabled"] = "true"
+    scene.run(5)
+    process.attempt()
+    scene.run(60)
+    process.context.showed(only(scene).id, Shown(checks={on.WEB: FAILED}))
+    explained = explain("Node/n1", process.connection, chosen, scene.ledger(), {"nodes": ()}, {})
+    (node,) = explained.policies[0].workloads
+    assert node.eligible
+    assert [row.workload for row in node.fates if "did not survive" in row.fate] == [on.WEB]

@@ -14,7 +14,6 @@ from chaosd.ledger.rules import note_forgiven
 from chaosd.ledger.shown import Bystanders, Hurt, Shown
 from chaosd.measure.aftermath.bystanders import with_owners
 from chaosd.reasons import Code
-from chaosd.review.track_record import TrackRecords
 from chaosd.sandbox.cluster import Cluster
 from chaosd.schedule.times import Every
 from chaosd.victims.target import Scope
@@ -77,7 +76,7 @@ def test_the_daemon_explain_and_the_forecast_agree() -> None:
     assert reason.detail.startswith(f"{TILL} restarted during 2 of 2 evictions in {on.WEB}")
     assert reason.detail.endswith(f"Fix {TILL}, or run chaosd forgive {on.WEB}")
     pods = connected.targets[TargetKind.POD]
-    read = TrackRecords(connected.history, scene.clock).with_past(scene.store(), pods)
+    read = connected.previews().read
     surveyed = survey(Scope(scene.configuration, shop.policy, scene.now()), pods, read)
     assert (surveyed.selected, surveyed.counts["hurtsOthers"]) == (0, 1)
 

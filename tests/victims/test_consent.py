@@ -7,7 +7,7 @@ import pytest
 from chaosd.config.model import Action, BudgetMode, NodeRules, Select, TargetKind
 from chaosd.config.take import Take
 from chaosd.daemon.explain import explain
-from chaosd.daemon.missing_consent import find_missing_consent
+from chaosd.daemon.missing_consent import read_outlook
 from chaosd.k8s.owner_keys import ACTIONS, ALLOW_DATA_LOSS, ALLOW_OUTAGE, CHECK_PATH
 from chaosd.kill.survey import survey_rates
 from chaosd.ledger.ledger import Result
@@ -71,10 +71,10 @@ def objection(scene, name):
         name, connection, configuration, scene.ledger(), {"web": ()}, {}
     ).policies
     (workload,) = explained.workloads
-    checked = find_missing_consent(configuration, connection.targets, scene.now())
+    checked = read_outlook(configuration, connection, scene.now())[1]
     ended = process.attempt()
     if ended.intent:
-        assert (workload.reasons, checked.spared) == ((), ())
+        assert (workload.reasons, checked.spared) == ((), [])
         return None
     (reason,) = workload.reasons
     assert [(each.workload, each.reason) for each in checked.spared] == [(name, reason)]
@@ -483,7 +483,7 @@ def test_the_check_names_a_few_and_counts_the_rest():
 
     scene = scene_of(on_pods(select=Select(min_age=timedelta(0))), fill)
     process = scene.leader(without=("plan",))
-    missing = find_missing_consent(scene.configuration, process.connection.targets, scene.now())
+    missing = read_outlook(scene.configuration, process.connection, scene.now())[1]
     first, *named, more, unchecked = missing.describe()
     assert (first, len(named)) == ("Spared until somebody consents: 12", 10)
     assert "and 2 more" in more
@@ -493,7 +493,7 @@ def test_the_check_names_a_few_and_counts_the_rest():
 def check(scene):
     process = scene.leader(without=("plan",))
     scene.run(2)
-    return find_missing_consent(scene.configuration, process.connection.targets, scene.now())
+    return read_outlook(scene.configuration, process.connection, scene.now())[1]
 
 
 def test_the_check_names_a_node_that_must_also_wait_for_another():
@@ -515,7 +515,7 @@ def test_the_check_counts_what_a_budget_keeps_it_from_examining(chosen, fill):
     scene = scene_of(chosen, fill)
     scenarios.pdb(scene.cluster, "shop", "jobs", min_available=2)
     missing = check(scene)
-    assert (missing.spared, missing.unchecked) == ((), 1)
+    assert (missing.spared, missing.unchecked) == ([], 1)
 
 
 def test_a_node_is_not_terminated_without_consent():

@@ -261,7 +261,8 @@ OF_LEDGER = (
     Declared(
         "chaosd_candidates{policy,reason}",
         "Possible victims in the policy's newest survey: `eligible`, or by the reason against them."
-        " One with two reasons counts under both.",
+        " One with two reasons counts under both. `eligible` is an upper bound, less those that the"
+        " last attempts refused.",
         _candidates,
     ),
     Declared(

@@ -5,16 +5,20 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from chaosd.actions import facts_of
-from chaosd.evidence.assessment import Assessment
+from chaosd.evidence.assessment import Assessment, assess
+from chaosd.evidence.result import KillResult
 from chaosd.evidence.timeline.rows import Tone
 from chaosd.evidence.wording.account import tell
 from chaosd.history.records import Kill
 from chaosd.ledger.node_pods import NodePods
 from chaosd.outputs.pages.recent import describe_return
-from chaosd.text import several
+from chaosd.text import several, table_lines
 
 _WORST_FIRST = (Tone.BAD, Tone.OPEN, Tone.NEUTRAL, Tone.GOOD)
 _NOT_TESTED = "not tested"
+_STAYED = "not evicted"
+_MAX_ROWS = 15
+_TABLE_WIDTH = 78
 
 
 class WorkloadFate(Struct, frozen=True):
@@ -74,4 +78,22 @@ def _describe_daemons(kill: Kill) -> tuple[str, str]:
         return "went down with the node", "not checked"
     if kill.kind_under_way is not kill.kind or kill.workload in kill.maybe:
         return "not evicted, but may go down with the node", "not checked"
-    return "stayed on the node", "not evicted"
+    return "stayed on the node", _STAYED
+
+
+def format_fates(kill: Kill, result: KillResult, is_whole: bool) -> list[str]:
+    """Return the workloads of a node's kill as the lines of a table; none for another kill."""
+    fates = list_workload_fates(kill, assess(kill), is_measuring=result is KillResult.PENDING)
+    shown = fates if is_whole else fates[:_MAX_ROWS]
+    rows = [
+        (
+            it.workload,
+            it.word,
+            it.pods + ("" if it.back == _STAYED else f"; Ready again: {it.back}"),
+        )
+        for it in shown
+    ]
+    lines = table_lines(("workload", "result", "its pods here"), rows, _TABLE_WIDTH)
+    if more := len(fates) - len(shown):
+        lines.append(f"and {more} more: add --verbose to see them")
+    return lines

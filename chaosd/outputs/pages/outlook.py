@@ -16,10 +16,11 @@ from chaosd.kill.expectation import (
     kills_left_by_cooldown,
 )
 from chaosd.kill.forecast import describe_failure
-from chaosd.kill.survey import ELIGIBLE, ReadCandidates, Surveyed, read_candidates, survey
+from chaosd.kill.survey import ELIGIBLE, ReadCandidates, read_candidates
 from chaosd.ledger.verbs import verb
 from chaosd.reasons import Code
 from chaosd.refusals import describe_counts
+from chaosd.review.prospects import Prospects, count_prospects
 from chaosd.schedule.times import Cron, Every, MeanTime
 from chaosd.text import several
 from chaosd.victims.etcd.advice import etcd_advice
@@ -30,8 +31,8 @@ from chaosd.victims.target import Scope, Target
 class PolicyOutlook(Struct, frozen=True, rename="camel"):
     """What one policy can do.
 
-    ``workloads`` is how many have opted in, and ``eligible`` how many of them are candidates now;
-    their pods and budgets are only checked when one is drawn. ``counts`` has them by reason code.
+    ``workloads`` is how many have opted in, and ``eligible`` how many of them are candidates now.
+    ``unchecked`` of those were not examined, so there may be fewer. ``counts`` has all by reason.
     ``other_value`` is how many are vetoed only by another value of a custom opt-in label.
 
     ``a_week`` is the number of kills or dry runs to expect in an ordinary week, which is the
@@ -47,6 +48,7 @@ class PolicyOutlook(Struct, frozen=True, rename="camel"):
     expected: Expectation
     bypasses: bool
     other_value: int = 0
+    unchecked: int = 0
 
 
 class Outlook(Struct, frozen=True, rename="camel"):
@@ -72,9 +74,10 @@ def outlook(
     shortages = {}
     for policy in configuration.policies:
         scope = Scope(configuration, policy, now)
-        surveyed = survey(scope, targets[policy.target], read)
-        outlooks.append(_build_policy_outlook(scope, surveyed))
-        if surveyed.selected and (shortage := describe_shortage(scope, surveyed.selected)):
+        prospects = count_prospects(scope, targets[policy.target], read)
+        outlooks.append(_build_policy_outlook(scope, prospects))
+        selected = prospects.surveyed.selected
+        if selected and (shortage := describe_shortage(scope, selected)):
             shortages[policy.name] = shortage
     total = cap_by_global_limits(
         configuration, sum(entry.a_week for entry in outlooks if not entry.dry_run)
@@ -107,15 +110,17 @@ def describe_shortage(scope: Scope, selected: int) -> str | None:
         return None
     noun = kind_of(policy.target).candidate
     if not selected:
-        return f"It selects no {noun} now, so it will kill nothing."
+        return (
+            f"It selects no {noun} that it may kill, so it will kill nothing. See: chaosd explain"
+        )
     return (
         f"It selects {several(selected, noun)}, and its cooldown spares each for"
         f" {render(policy.cooldown)} after it recovers. That leaves {_weekly(kills, 'kill')}."
     )
 
 
-def _build_policy_outlook(scope: Scope, surveyed: Surveyed) -> PolicyOutlook:
-    policy = scope.policy
+def _build_policy_outlook(scope: Scope, prospects: Prospects) -> PolicyOutlook:
+    policy, surveyed = scope.policy, prospects.surveyed
     counts = dict(surveyed.counts)
     not_opted_in = counts.pop(str(Code.NOT_OPTED_IN), 0)  # nodes are all surveyed, opted in or not
     # A workload that is unhealthy now will recover soon, so it counts towards a week's kills.
@@ -130,6 +135,7 @@ def _build_policy_outlook(scope: Scope, surveyed: Surveyed) -> PolicyOutlook:
         expected=expected,
         bypasses=policy.pdb is BudgetMode.BYPASS,
         other_value=surveyed.other_value,
+        unchecked=prospects.unchecked,
     )
 
 
@@ -149,7 +155,9 @@ def _sentences(
     else:
         has_drills = any(policy.pdb is BudgetMode.EXERCISE for policy in configuration.policies)
         drill_note = ", counting each budget drill as one" if has_drills else ""
-        yield f"Expect {_weekly(total, 'kill') or 'no kills'}{drill_note}."
+        is_unsure = any(entry.unchecked and not entry.dry_run for entry in outlooks)
+        doubt = " There may be fewer: not every candidate was examined." if is_unsure else ""
+        yield f"Expect {_weekly(total, 'kill') or 'no kills'}{drill_note}.{doubt}"
     described = list(zip(configuration.policies, outlooks, strict=True))
     if most is not None and len(described) > most:
         described = sorted(described, key=lambda pair: _rank(pair[1]))[:most]
@@ -157,7 +165,7 @@ def _sentences(
         frequency = _weekly(entry.a_week, "time") or "but currently never"
         yield f"{policy.name}: {_describe_policy(policy)}, {frequency}."
         yield f"  {_describe_candidates(policy, entry)}."
-        if entry.a_week and not entry.eligible:
+        if entry.workloads and not entry.eligible:
             yield "  It kills nothing until one is eligible. To see why none is: chaosd explain"
         if policy.name in shortages:
             yield f"  {shortages[policy.name]}"
@@ -213,9 +221,8 @@ def _describe_candidates(policy: Policy, entry: PolicyOutlook) -> str:
         return f"There is no {kind.candidate} that {kind.chosen}"
     others = sorted((code, count) for code, count in entry.counts.items() if code != ELIGIBLE)
     excluded = f"; {describe_counts(dict(others))}" if others else ""
-    return (
-        f"Candidates now: {entry.eligible} of {several(entry.workloads, kind.candidate)}{excluded}"
-    )
+    count = f"{'at most ' if entry.unchecked else ''}{entry.eligible}"
+    return f"Candidates now: {count} of {several(entry.workloads, kind.candidate)}{excluded}"
 
 
 def _weekly(times: float, noun: str) -> str | None:

@@ -25,6 +25,7 @@ lazy from chaosd.evidence.wording.account import details_of
 lazy from chaosd.evidence.wording.history_text import describe_others
 lazy from chaosd.outputs.pages.banner import headline, tone
 lazy from chaosd.outputs.pages.next_kills import list_possible
+lazy from chaosd.outputs.pages.node_fates import format_fates
 lazy from chaosd.outputs.pages.recent import describe_fixed
 lazy from chaosd.outputs.pages.template_bytecode import TemplateBytecode
 lazy from chaosd.outputs.status import Obstacle, Status
@@ -208,6 +209,7 @@ def _environment(*, for_browsers: bool) -> Environment:
         "clock": clock,
         "counts": describe_counts,
         "details": _on_use(lambda: details_of),
+        "fates": _on_use(lambda: format_fates),
         "few": few,
         "fixed": _on_use(lambda: describe_fixed),
         "heading_and_detail": heading_and_detail,

@@ -128,14 +128,15 @@ class DrawnNode:
         obstacles = pod_reasons or (*self.fleet.reasons(node), *self.read_leaving_reasons(contents))
         reasons = [*self._rules.reasons(node), *obstacles]
         reasons += self._machine_reasons(node, pods)
+        outages = foresee_outages(owned, contents.workloads, budgets)
+        node_pods = note_pods(node, pods, owned)
         if reasons and not is_only_unchecked(tuple(reasons)):
-            return Examined(tuple(dict.fromkeys(reasons)))
+            return Examined(tuple(dict.fromkeys(reasons)), outages=outages, node_pods=node_pods)
         pool = self.fleet.pool_of(node)
         victim = node_victim(node, STATUS_DRAIN_TAINT if policy.node.status_taint else "")
         first = StepAction.TAINT
         if not self._drains:
             victim, first = final_step(node, policy.action)
-        outages = foresee_outages(owned, contents.workloads, budgets)
         return Examined(
             reasons=tuple(reasons),
             victim=victim,
@@ -153,7 +154,7 @@ class DrawnNode:
             switchovers=self._switchovers(pods),
             outages=outages,
             sudden_loss=None if self._drains else foresee_sudden_loss(owned, outages),
-            node_pods=note_pods(node, pods, owned),
+            node_pods=node_pods,
         )
 
     def recheck_drained(self, node: Node, pods: Sequence[Pod], intent_id: str) -> Reasons:

@@ -53,8 +53,9 @@ def examine_partial_drain(
     choice = PodChoice(reads, scope, own, name, drawn)
     for key, own_pods in by_workload.items():
         choice.add(key, workloads.get(key), own_pods)
+    node_pods = note_pods(node, pods, owned)
     if not choice.moving:
-        return Examined((choice.why_nothing_moves(),), staying=choice.staying)
+        return Examined((choice.why_nothing_moves(),), staying=choice.staying, node_pods=node_pods)
     # Only now, because an attempt may examine 50 nodes, and this lists all of them.
     if reasons := drawn.fleet.reasons(node):
         return Examined(reasons)
@@ -62,7 +63,7 @@ def examine_partial_drain(
         with suppress(CallFailed):  # its pods stay, so it must not spare the node
             workloads[key] = read_workload_object(reads, key, by_workload[key][0])
     plan = _plan(scope, node, drawn.fleet, choice, _read_full_drain(drawn, by_workload, workloads))
-    return replace(plan, node_pods=note_pods(node, pods, owned))
+    return replace(plan, node_pods=node_pods)
 
 
 def _read_full_drain(

@@ -6,15 +6,14 @@ from typing import override
 
 from msgspec.structs import replace
 
-from chaosd.actions import skips_drain
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import Conflict, NotFound
 from chaosd.config.model import Action, Configuration, TargetKind
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.ledger.ledger import Intent, Step, StepAction, StepState
 from chaosd.ledger.node_pods import NodePods
-from chaosd.reasons import Code, Reason, Reasons
-from chaosd.victims.helper import read_admission_reasons
+from chaosd.reasons import Code, Reason
+from chaosd.victims.helper import failed_reboot_reasons, read_admission_reasons
 from chaosd.victims.node.cloud import Ec2, fence_machine
 from chaosd.victims.node.contents import read_contents
 from chaosd.victims.node.drain import Drain
@@ -82,7 +81,7 @@ class NodeTarget(Target):
 
     @override
     def examine(self, scope: Scope, candidate: Candidate) -> Examined:
-        if reasons := _failed_reboot_reasons(scope):
+        if reasons := failed_reboot_reasons(scope):
             return Examined(reasons)
         name = candidate.workload.name
         drawn = self._draw_node(scope, name)
@@ -221,17 +220,3 @@ class NodeTarget(Target):
 
     def _draw_node(self, scope: Scope, name: str) -> DrawnNode:
         return DrawnNode(self._reads, scope, self._own, name, self._cloud, self._has_route)
-
-
-def _failed_reboot_reasons(scope: Scope) -> Reasons:
-    """A reason not to drain a node for a reboot, if the last one failed with the same helper."""
-    failed, policy = scope.failed_reboot, scope.policy
-    # Without a drain, another try costs nothing.
-    drains_first = policy.action is Action.REBOOT and not skips_drain(policy)
-    if not (drains_first and failed and failed.helper == scope.configuration.helper):
-        return ()
-    detail = (
-        f"the last reboot failed: {failed.steps[-1].detail}. Correct helper.image, or fix the cause"
-        f" and run: chaosd forgive {failed.workload}"
-    )
-    return (Reason(Code.NO_HELPER, detail),)

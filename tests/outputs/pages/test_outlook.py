@@ -51,8 +51,8 @@ def test_workloads_are_counted_and_kills_expected() -> None:
     words = "\n".join(result.says)
     assert "web: kills one pod every 1h, within PodDisruptionBudgets, about 168 times" in words
     assert (
-        "Candidates now: 3 of 5 workloads; 1 can't recover by the deadline [deadlineTooShort],"
-        " 1 has too few replicas [tooFewReplicas]." in words
+        "Candidates now: at most 3 of 5 workloads; 1 can't recover by the deadline"
+        " [deadlineTooShort], 1 has too few replicas [tooFewReplicas]." in words
     )
 
 
@@ -72,10 +72,10 @@ def test_workloads_vetoed_by_another_label_value_are_counted() -> None:
 
 
 def test_mean_times_count_each_workload() -> None:
-    """Four at a week each are four a week; what is too small now may grow."""
+    """Three at a week each are three a week. Each attempt on the other two would be refused."""
     text = file(f"[{POLICY.replace('every: 1h', 'meanTimeBetweenKills: 1w, minGap: 12h')}]")
     result = looked(text)
-    assert result.kills_a_week == pytest.approx(4)
+    assert result.kills_a_week == pytest.approx(3)
     assert "web: kills one pod of each workload every 1w on average" in "\n".join(result.says)
 
 

@@ -95,4 +95,4 @@ def test_the_outlook_of_a_policy_for_etcd() -> None:
     both = KILL.replace("[main]", "[main, events]")
     words = said(both, events=Code.ETCD_UNHEALTHY)
     assert "kill: kills one etcd member every 1d, within PodDisruptionBudgets" in words
-    assert "Candidates now: 1 of 2 etcd clusters; 1 is blocked by an unhealthy etcd member" in words
+    assert "now: at most 1 of 2 etcd clusters; 1 is blocked by an unhealthy etcd member" in words

@@ -6,6 +6,7 @@ from datetime import timedelta
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.ledger.ledger import KEEP
 from chaosd.ledger.rules import note_forgiven, prune
+from chaosd.outputs.status import current_status
 from chaosd.reasons import Code
 from chaosd.victims.target import Scope
 from tests.support.scenes.drains import reboots, taints
@@ -46,6 +47,13 @@ def test_no_node_is_drained_until_the_helper_changes():
     process.step("reload")
     process.attempt(policy="nodes")
     assert taints(scene)
+
+
+def test_the_status_counts_no_node_after_the_failure():
+    _, process = fail_reboot()
+    (policy,) = current_status(process.context).policies
+    assert Code.NO_HELPER in {reason.code for reason in policy.against}
+    assert (policy.candidates.get("eligible"), policy.candidates["noHelper"]) == (None, 1)
 
 
 def test_a_helper_that_could_not_start_is_remembered_until_it_is_forgiven():

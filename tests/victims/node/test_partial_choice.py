@@ -310,7 +310,7 @@ def test_explain_lists_pods_only_for_a_named_node():
         )
         for target in ("Node/n1", "")
     )
-    assert (named.count(" would move\n"), named.count(" stays: ")) == (1, 5)
+    assert (named.count(" one pod is evicted"), named.count(" stays: ")) == (1, 2)
     assert "A partial drain would move 1 of 6 pods." in everything
     assert " stays: " not in everything
 

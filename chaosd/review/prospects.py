@@ -1,0 +1,44 @@
+"""Count what a policy can expect to kill, for ``plan``, ``check --cluster`` and the first log."""
+
+from collections.abc import Iterator, Mapping
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from chaosd.kill.examination import is_lasting
+from chaosd.kill.survey import ReadCandidates, Surveyed, survey
+from chaosd.reasons import Reasons
+from chaosd.review.preview import Previewed
+from chaosd.victims.target import Candidate, Scope, Target
+
+
+class Prospects(Struct, frozen=True):
+    """A policy's survey, whose ``selected`` and ``rates`` leave out the ``refused``."""
+
+    surveyed: Surveyed
+    refused: Mapping[str, Reasons]
+    """The candidates that each attempt will refuse."""
+    unchecked: int
+    """How many count as eligible, although they were not examined."""
+
+
+def count_prospects(scope: Scope, target: Target, read: ReadCandidates) -> Prospects:
+    """Count a policy's candidates as ``read`` yields them. Raises CallFailed."""
+    refused: dict[str, Reasons] = {}
+    possible, unchecked = set[str](), set[str]()
+
+    def read_and_note(scope: Scope, target: Target) -> Iterator[Candidate]:
+        for candidate in read(scope, target):
+            if is_lasting(candidate.reasons):
+                refused[candidate.key] = candidate.reasons
+            else:
+                possible.add(candidate.key)
+            is_confirmed = isinstance(candidate, Previewed) and not candidate.examined.reasons
+            if not (candidate.reasons or is_confirmed):
+                unchecked.add(candidate.key)
+            yield candidate
+
+    surveyed = survey(scope, target, read_and_note)
+    rates = tuple(rate for rate in surveyed.rates if rate.workload not in refused)
+    selected = min(surveyed.selected, len(possible))
+    return Prospects(replace(surveyed, selected=selected, rates=rates), refused, len(unchecked))
