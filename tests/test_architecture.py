@@ -58,7 +58,7 @@ PURE_IMPORTS = frozenset(
     datetime decimal difflib enum fnmatch fractions functools graphlib hashlib heapq hmac
     ipaddress itertools json keyword math numbers operator random re shlex statistics string struct
     sys textwrap types typing typing_extensions unicodedata urllib warnings zlib zoneinfo
-    chaosd cronsim holidays msgspec
+    chaosd cronsim dateparser holidays msgspec
     """.split()
 )
 

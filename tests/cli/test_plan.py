@@ -107,7 +107,7 @@ def test_the_plan_names_what_it_cannot_know_without_a_cluster(
         assert words in answer.err
 
 
-@pytest.mark.parametrize("args", [("--days", "0"), ("--days", "x"), ("--from", "noon")])
+@pytest.mark.parametrize("args", [("--days", "0"), ("--days", "x"), ("--from", "soon")])
 def test_invalid_days_and_times(tmp_path: Path, args: tuple[str, str]) -> None:
     """Wrong input, exit 2."""
     assert chaosd("plan", config(tmp_path, FILE), *args).code == 2

@@ -74,7 +74,7 @@ def test_text_says_it_in_local_time_and_in_utc(tmp_path: Path) -> None:
     assert "closes at Mon 2026-11-23 17:00:00 Europe/Berlin (Mon 2026-11-23 16:00:00 UTC)" in then
 
 
-@pytest.mark.parametrize("at", ["tomorrow", "2026-11-23T25:00:00Z", "2026-02-30T10:00:00Z", ""])
+@pytest.mark.parametrize("at", ["soon", "2026-11-23T25:00:00Z", "2026-02-30T10:00:00Z", ""])
 def test_an_invalid_time_gets_a_hint(tmp_path: Path, at: str) -> None:
     """Like all wrong input, in one sentence."""
     answer = asked(tmp_path, at, "-o", "json")

@@ -1,0 +1,130 @@
+"""Reads a time as people type or paste it: ``14:05``, ``Jan 7, 2pm UTC``, ``yesterday``.
+
+The library dateparser does the reading. This module refuses what that library would only guess.
+"""
+
+import re
+from contextlib import suppress
+from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
+from typing import Any, NamedTuple
+from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
+
+# They take 10 MiB and 0.2 s. Programs write ISO 8601, which is read without them.
+lazy from dateparser.date import DateDataParser
+lazy from dateparser.timezone_parser import pop_tz_offset_from_string
+
+from chaosd.schedule.period import may_be_range
+
+_MAX_LENGTH = 100
+_NOT_A_TIME = "is not a time: write one like 2026-12-24 14:05, 14:05 or yesterday 2pm"
+_DISTANCE = re.compile(r"(?<=:[0-9]{2})[ (]+(([0-9]+[wdhms])+ ago|in ([0-9]+[wdhms])+|now)\)?$")
+"""What the pages print after a time, such as ``5m ago``. It is stale by the time it is pasted."""
+_ZONE_NAME = re.compile(r"\b[A-Z][a-z]+(/[A-Z][-+\w]*)+|\b[A-Z]{3,4}\b(?![-+])")
+_NAME_AFTER_OFFSET = re.compile(r"(?<= [-+][0-9]{4}) [A-Z]{3,5}$")
+"""As Go prints a time: ``14:05:00 +0800 CST``."""
+_SHARED_ABBREVIATIONS = ("AST", "BST", "CST", "IST")
+"""Each stands for several zones. IST, for example, is used in India, Ireland and Israel."""
+
+
+class TypedTime(NamedTuple):
+    """The earliest and the latest instant that a text can mean, in UTC.
+
+    They differ for a whole day, and for the hour that repeats when daylight saving time ends.
+    """
+
+    first: datetime
+    last: datetime
+    is_day: bool
+
+
+def read_time(text: str, now: datetime, zone: str, *, prefers_past: bool = False) -> TypedTime:
+    """Read a time or a day, which is in ``zone`` unless it names another.
+
+    With ``prefers_past``, one without a day or a year is the most recent. Raises ValueError with
+    the rest of a sentence that begins with the text.
+    """
+    text = _DISTANCE.sub("", " ".join(text.split()))
+    if len(text) > _MAX_LENGTH:
+        raise ValueError(_NOT_A_TIME)
+    if ":" in text and may_be_range(f"on {text}"):
+        raise ValueError("is not a time, but may be a range of hours: write only one time")
+    local: tzinfo = ZoneInfo(zone)
+    if not (reading := _read_iso(text)):
+        text, local = _split_zone(text, local, now)
+        reading = _read_words(text, now.astimezone(local), prefers_past=prefers_past)
+    at, is_day = reading
+    if not 1970 < at.year < 2199:
+        raise ValueError("is out of range: write a year from 1971 to 2198")
+    first = last = at if at.tzinfo else at.replace(tzinfo=local)
+    if is_day:
+        first, last = (datetime.combine(at, clock, local) for clock in (time(), time(23, 59, 59)))
+    earliest = first.astimezone(UTC)
+    return TypedTime(earliest, max(earliest, last.replace(fold=1).astimezone(UTC)), is_day)
+
+
+def _read_iso(text: str) -> tuple[datetime, bool] | None:
+    """Read ISO 8601, and say whether it is a whole day. None for anything else."""
+    if text.isdecimal() and len(text) > len("20261224"):  # Unix time, which would get the year 1799
+        return None
+    with suppress(ValueError):
+        return datetime.combine(date.fromisoformat(text), time()), True
+    with suppress(ValueError):
+        return datetime.fromisoformat(text.upper()), False
+    return None
+
+
+def _split_zone(text: str, local: tzinfo, now: datetime) -> tuple[str, tzinfo]:
+    """Separate a time from the zone that it names, or else return ``local``."""
+    text = _NAME_AFTER_OFFSET.sub("", text)
+    for match in _ZONE_NAME.finditer(text):
+        name, rest = match[0], text.replace(match[0], "").replace("()", "")
+        if "/" in name:
+            with suppress(ZoneInfoNotFoundError, OSError):
+                return rest, ZoneInfo(name)
+        if name in _SHARED_ABBREVIATIONS:
+            offsets = (now.replace(month=month, day=1).astimezone(local) for month in (1, 7))
+            if own := next((at for at in offsets if at.tzname() == name), None):
+                return rest, timezone(own.utcoffset() or timedelta())
+            raise ValueError(
+                f"is ambiguous, because several time zones are called {name}: write an offset"
+                " like +05:30, or a name like Asia/Kolkata"
+            )
+    rest, named = pop_tz_offset_from_string(text)
+    return rest, named or local
+
+
+def _read_words(text: str, now: datetime, *, prefers_past: bool) -> tuple[datetime, bool]:
+    """Ask the library, and say whether it is a whole day. ``now`` is in the zone of the text."""
+    settings: dict[str, Any] = {
+        "RELATIVE_BASE": now.replace(tzinfo=None),
+        "TIMEZONE": "UTC",
+        "RETURN_TIME_AS_PERIOD": True,
+    }
+    if re.match("[0-9]{4}[-/.]", text):  # otherwise 2027-13-01 would be the 13th of January
+        settings |= {"DATE_ORDER": "YMD", "STRICT_DATE_ORDER": "all"}
+
+    def read(**more: str) -> tuple[datetime, bool]:
+        with suppress(OverflowError):
+            data = DateDataParser(["en"], settings=more | settings).get_date_data(text)
+            # A month, or "last night", is too vague. So is 14, which may be an hour or a day.
+            is_vague = data.period != "time" and (data.period != "day" or text.isdecimal())
+            if data.date_obj and not is_vague:
+                return data.date_obj, data.period == "day"
+        raise ValueError(_NOT_A_TIME)
+
+    at, is_day = read()
+    # Neither depends on the wall clock, which jumps when daylight saving time begins or ends.
+    if text.strip().isdecimal():
+        return at.replace(tzinfo=UTC), False
+    if text.endswith("ago") and not is_day:
+        return now.astimezone(UTC) - (now.replace(tzinfo=None) - at), False
+    swapped, _ = read(DATE_ORDER="DMY")
+    if at.day != at.month and (swapped.day, swapped.month) == (at.month, at.day):
+        raise ValueError(
+            f"is ambiguous, because it may be {at:%B} {at.day} or {swapped:%B} {swapped.day}:"
+            f" write {at:%F} or {swapped:%F}"
+        )
+    # Asked for the past at once, the library would take "Friday" on a Friday for last week's.
+    if prefers_past and at.replace(tzinfo=at.tzinfo or now.tzinfo) > now:
+        return read(PREFER_DATES_FROM="past")
+    return at, is_day
