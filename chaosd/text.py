@@ -169,4 +169,4 @@ def as_sentence(text: str) -> str:
     word = text.partition(" ")[0]
     is_word = word.removesuffix(",").isalpha() and word not in ("chaosd", "etcd", "gRPC")
     first = text[:1].upper() if is_word else text[:1]
-    return f"{first}{text[1:].removesuffix('.')}."
+    return f"{first}{text[1:].removesuffix('.')}{'' if text.endswith('?') else '.'}"

@@ -27,8 +27,8 @@ _DATA_LIMIT = 1000
 _SHOWN_KILLS = (DEFAULT_LIMIT, 15, 10, 5, 3, 1)
 _SHOWN_CAUSES_AND_NAMES = ((MAX_LINES, 20), (MAX_LINES, 5), (10, 5), (5, 5), (3, 3), (1, 1))
 
-At = Annotated[str, typer.Option(metavar="TIME", help="Only around this time, or on this date.")]
-Since = Annotated[str, typer.Option(metavar="DURATION", help="Only this far back, like 24h.")]
+At = Annotated[str, typer.Option(metavar="TIME", help="Only around this time, or on this day.")]
+Since = Annotated[str, typer.Option(metavar="DURATION", help="Only the last 24h, or since a time.")]
 Limit = Annotated[
     int | None,
     typer.Option(

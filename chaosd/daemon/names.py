@@ -92,8 +92,11 @@ class Names:
     def resolve(self, text: str) -> Name:
         """Parse a name. In ``a/b``, a namespace comes before a kind."""
         parsed = parse_name(text, self._selected_kinds)
-        if parsed.kind:
-            return parsed._replace(kind=self.find_kind(parsed.kind) or parsed.kind)
+        if kind := parsed.kind and self.find_kind(parsed.kind):
+            return parsed._replace(kind=kind)
+        if parsed.kind:  # in Shop/Cart or `shop cart`, it only looked like a kind
+            is_namespace = not parsed.namespace and self.is_namespace(parsed.kind.lower())
+            return Name(parsed.kind.lower(), name=parsed.name.lower()) if is_namespace else parsed
         if not parsed.name or self.is_namespace(parsed.namespace):
             return parsed
         kind = self.find_kind(parsed.namespace)

@@ -6,6 +6,8 @@ from difflib import SequenceMatcher
 from heapq import nlargest
 from itertools import chain, product
 
+from msgspec.structs import replace
+
 from chaosd.api_client import resources
 from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import ClusterClient
@@ -14,7 +16,7 @@ from chaosd.config.model import COMPONENTS, Configuration
 from chaosd.daemon.names import Names
 from chaosd.history.answer import Place
 from chaosd.k8s.meta import CONTROL_PLANE, ETCD, NODE, PARTS, Object, WorkloadKey
-from chaosd.k8s.names import CLUSTER_SCOPED, POD, is_kind
+from chaosd.k8s.names import CLUSTER_SCOPED, POD, Name, is_kind
 from chaosd.text import closest_match
 from chaosd.victims.workloads import read_workload, read_workload_key
 
@@ -36,6 +38,8 @@ class NearNames:
         self._api = api
         self._reads = ClusterClient(api)
         self._names = names
+        self.forbidden: set[str] = set()
+        """The kinds that it has tried to list, and may not."""
         self._namespaces = (configuration.namespaces if configuration else None) or (None,)
         clusters = configuration.etcd if configuration else ()
         self._declared = {
@@ -47,16 +51,29 @@ class NearNames:
         """Whether it exists now, or is on record."""
         if not place.name:
             return not place.namespace or self._is_known_namespace(place.namespace)
-        recorded = self._names.recorded_pods
-        if any(place.has(str(key), recorded.get(key, ())) for key in {*recorded, *self._declared}):
-            return True
-        if any(self._list(place, f"metadata.name={place.name}")):
+        if self.find_named(place):
             return True
         with suppress(Forbidden):
             if place.namespace and place.kind and place.kind not in CLUSTER_SCOPED:
                 key = WorkloadKey(place.namespace, place.kind, place.name)
                 return read_workload(self._reads, key) is not None  # of a custom kind
         return False
+
+    def find_named(self, place: Place) -> set[Place]:
+        """The workloads, pods and nodes, in the cluster or on record, that a name can mean."""
+        recorded = self._names.recorded_pods
+        named = {
+            Place.of(Name(key.namespace, key.kind, key.name))
+            for key in chain(
+                self._list(place, f"metadata.name={place.name}"), recorded, self._declared
+            )
+            if place.has(str(key))
+        }
+        owners = (key for key, pods in recorded.items() if place.has(str(key), pods))
+        # What the records know only by a pod that it lost: that pod, or its ReplicaSet or Job.
+        return named | {
+            replace(place, namespace=key.namespace) for key in owners if not place.has(str(key))
+        }
 
     def read_workload_of(self, part: Place) -> WorkloadKey | None:
         """The workload of a pod, ReplicaSet or Job that exists now; None for anything else."""
@@ -75,7 +92,7 @@ class NearNames:
         typed = place.name or place.namespace
         recorded = self._names.recorded_pods
         keys = {*recorded, *self._declared}
-        if place.kind == NODE:
+        if place.kind == NODE or not place.name:
             keys.update(self._list(Place(kind=NODE)))
         elif place.name and place.namespace:
             keys.update(self._list_workloads(place.namespace))
@@ -110,9 +127,7 @@ class NearNames:
 
     def _list(self, place: Place, fields: str = "") -> Iterator[WorkloadKey]:
         """List the objects of a place's namespace and kind. Either may be left out."""
-        kinds = [NODE] if place.kind == NODE else [POD, *resources.WORKLOADS]
-        if place.kind == NODE and place.namespace:
-            return iter(())
+        kinds = [POD, *resources.WORKLOADS, *(() if place.namespace else (NODE,))]
         kinds = [kind for kind in kinds if not place.kind or is_kind(place.kind, kind)]
         return self._list_kinds(kinds, place.namespace, fields)
 
@@ -121,12 +136,14 @@ class NearNames:
     ) -> Iterator[WorkloadKey]:
         served = {**resources.WORKLOADS, POD: resources.PODS, NODE: resources.NODES}
         for kind, where in product(kinds, (namespace,) if namespace else self._namespaces):
-            with suppress(Forbidden):
+            try:
                 scope = None if kind == NODE else where
                 pages = self._api.pages(served[kind], scope, Object, fields=fields)
                 for item in chain.from_iterable(pages):
                     if not (only_topmost and item.owner):
                         yield WorkloadKey(item.namespace, kind, item.name)
+            except Forbidden:
+                self.forbidden.add(kind)
 
 
 def _compare(typed: str, name: str) -> float:

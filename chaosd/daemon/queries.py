@@ -52,7 +52,14 @@ _Month = Annotated[
         description="a month from 1971-01 to 2198-12, such as 2026-12",
     ),
 ]
-_Place = Annotated[str, Meta(description="a namespace, workload, pod or node, such as shop/web")]
+_Place = Annotated[
+    str,
+    Meta(
+        max_length=MAX_TARGET,
+        description="a namespace, workload, pod or node, such as shop/web, in"
+        f" {MAX_TARGET} characters at most",
+    ),
+]
 _Token = Annotated[str, Meta(max_length=100, description="the `continue` of the last answer")]
 TARGET_EXPECTED = (
     "namespace/Kind/name, namespace/pod-name, Node/NAME or Etcd/NAME, in"
@@ -127,8 +134,8 @@ class HistoryQuery(Struct, frozen=True):
     """Whose history to search, and for which time."""
 
     target: _Place = ""
-    at: Annotated[str, Meta(description="a time or a date, such as 2026-12-24 14:05")] = ""
-    since: Annotated[str, Meta(description="a duration, such as 24h, in place of `at`")] = ""
+    at: Annotated[str, Meta(description="a time or a day, such as 14:05 or yesterday")] = ""
+    since: Annotated[str, Meta(description="a duration or a time, in place of `at`")] = ""
     limit: _Limit = DEFAULT_LIMIT
     token: _Token = field(default="", name="continue")
 

@@ -1,18 +1,19 @@
 """Answer "was it chaosd?" for a typed name. A name that leaves a doubt gets no clear no."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence, Set
 from datetime import datetime
 
 from msgspec.structs import replace
 
 from chaosd.config.model import COMPONENTS, Configuration, pod_of_url
 from chaosd.daemon.names import Names
-from chaosd.daemon.near_names import NearNames
+from chaosd.daemon.near_names import MAX_NEAR, NearNames
 from chaosd.daemon.wiring import Connection
 from chaosd.history.answer import Answer, Place, Question, look_up
-from chaosd.k8s.meta import API_GROUPS, CONTROL_PLANE, SYSTEM_NAMESPACE
+from chaosd.k8s.meta import API_GROUPS, CONTROL_PLANE, SYSTEM_NAMESPACE, plural_of
 from chaosd.k8s.names import CLUSTER_SCOPED, describe_unknown_kind
 from chaosd.ledger.ledger import Ledger
+from chaosd.text import listed
 
 
 def was_it_chaosd(
@@ -34,26 +35,30 @@ def was_it_chaosd(
 
     names = Names(connection, configuration, ledger)
     place = names.place(target)
-    answer = ask(place)
+    anywhere = _find_name_without_namespace(place, names)
+    answer = ask(anywhere or place)
     if answer.has_kills:
         return answer
+    near_names = NearNames(connection.api, names, configuration)
+    near: tuple[str, ...] = ()
+    if anywhere and (namesakes := sorted(near_names.find_named(anywhere), key=str)):
+        if len(namesakes) == 1:
+            (place,) = namesakes
+            answer = ask(place)
+        else:
+            place, near = anywhere, tuple(map(str, namesakes[:MAX_NEAR]))
     doubts = [*_describe_doubts(place, names)]
     other = _find_other_meaning(place, names)
-    near: tuple[str, ...] = ()
-    if other and (other_answer := ask(other)).has_kills:
-        if _is_printed_as(other, place, names):
+    if other and other != anywhere and (other_answer := ask(other)).has_kills:
+        if _is_printed_as(other, place):
             return other_answer
         near = (_name_match(other, other_answer),)
         did = "hit" if other_answer.by_chaosd else "may have harmed"
         doubts.append(f"chaosd {did} {near[0]}: did you mean that?")
-    near_names = NearNames(connection.api, names, configuration)
     is_known = near_names.is_known(place)
     if not (is_known or near):
         near = near_names.find_near(place)
-        if near:
-            doubts.append(f"did you mean {' or '.join(near)}?")
-        elif not doubts:
-            doubts.append("is the name right? No kill of it is on record")
+        doubts += _describe_unknown(near, near_names.forbidden, has_doubts=bool(doubts))
     elif not near and (workload := near_names.read_workload_of(place)):
         # The records name no new pod, no ReplicaSet or Job, and no pod that fell with a victim.
         owner = Place(workload.namespace, workload.kind, workload.name)
@@ -64,7 +69,26 @@ def was_it_chaosd(
         if not near and (beside := ask(Place(namespace))).count:
             near = (_name_match(Place(namespace), beside),)
             doubts.append(f"a kill may have hit one of its members: ask about {near[0]}")
-    return replace(answer, unsure=(*answer.unsure, *doubts), known=is_known, near=near)
+    # A doubt about the name matters more than any about the records.
+    return replace(answer, unsure=(*doubts, *answer.unsure), known=is_known, near=near)
+
+
+def _describe_unknown(near: Sequence[str], forbidden: Set[str], *, has_doubts: bool) -> list[str]:
+    """Say what an unknown name may mean. ``forbidden`` are the kinds that couldn't be searched."""
+    hints = [f"did you mean {' or '.join(near)}?"] if near else []
+    if forbidden:
+        kinds = listed(sorted(map(plural_of, forbidden)))
+        hints.append(f"it may exist all the same: chaosd lacks permission to list {kinds}")
+    return hints if hints or has_doubts else ["is the name right? No kill of it is on record"]
+
+
+def _find_name_without_namespace(place: Place, names: Names) -> Place | None:
+    """What to look for in all namespaces, and among the nodes; None for a full name."""
+    if place.name:
+        return None if place.namespace or place.kind in CLUSTER_SCOPED else place
+    # A single word is parsed as a namespace, which comes first if there is one.
+    is_name = place.namespace and not names.is_namespace(place.namespace)
+    return Place(name=place.namespace) if is_name else None
 
 
 def _list_member_namespaces(place: Place, configuration: Configuration | None) -> Iterator[str]:
@@ -84,10 +108,8 @@ def _name_match(place: Place, answer: Answer) -> str:
     return match or (kills[0].workload if kills else str(place))
 
 
-def _is_printed_as(meant: Place, typed: Place, names: Names) -> bool:
+def _is_printed_as(meant: Place, typed: Place) -> bool:
     """Whether one of chaosd's outputs has this spelling."""
-    if not typed.name:  # results name a pod alone
-        return names.read_existence(typed.namespace) is False
     # Dashboards print etcd/main, also beside a namespace called etcd. An Event's kind has no group.
     return meant.kind in CLUSTER_SCOPED or ("." in meant.kind and not typed.namespace)
 

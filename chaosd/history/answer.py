@@ -3,12 +3,12 @@
 import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from datetime import UTC, date, datetime, time, timedelta
+from contextlib import suppress
+from datetime import datetime, timedelta
 from enum import Enum, auto
 from heapq import nlargest
 from itertools import islice
 from typing import Self, override
-from zoneinfo import ZoneInfo
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -23,19 +23,18 @@ from chaosd.history.store import HistoryStore
 from chaosd.k8s.meta import CONTROL_PLANE, NODE, PARTS, WorkloadKey
 from chaosd.k8s.names import POD, Name, is_kind, parse_name
 from chaosd.ledger.ledger import AHEAD, Ledger
-from chaosd.schedule.period import parse_instant
-from chaosd.text import several
+from chaosd.schedule.typed_time import TypedTime, read_time
+from chaosd.text import clipped, several
 
 AROUND = timedelta(minutes=15)
 """How far before and after a given time the answer reaches."""
 DEFAULT_LIMIT = 20
 """How many kills an answer lists."""
-_DATE = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
-_SHORT_HOUR = re.compile(r"(^|[ T])([0-9]:)")
 _TOKEN = re.compile(r"([0-9]{1,11})-(.+)")
-_TIME_OF_DAY = re.compile(r"[0-9]{2}:[0-9]{2}(:[0-9]{2})?")
 _ON_EVERY_NODE = ("", POD, "DaemonSet", ETCD, CONTROL_PLANE)
 """The kinds whose pods may stay on a drained node; "" is any kind."""
+_NEVER_WATCHED = ("Job", "CronJob")
+"""Their pods stop being Ready whenever they finish, so that shows no harm."""
 
 
 class Place(Struct, frozen=True):
@@ -98,6 +97,14 @@ class Place(Struct, frozen=True):
         """Whether a workload of this place had trouble during a kill that didn't hit it."""
         return any(map(self.has, kill.affected))
 
+    def was_watched_in(self, kill: Kill) -> bool:
+        """Whether a kill's record would show it, had this place got into trouble meanwhile."""
+        # The kill of something else reaches a node only through the workloads on it.
+        if self.kind == NODE or (self.kind == ETCD and self.name in kill.etcd):
+            return True
+        watched = kill.shown.bystanders.namespaces if kill.shown.bystanders else ()
+        return self.namespace in watched and self.kind not in _NEVER_WATCHED
+
     def may_have_unnamed_pods_in(self, kill: Kill) -> bool:
         """Whether a kill may have taken down pods of this place without recording their names.
 
@@ -148,44 +155,34 @@ class Question(Struct, frozen=True):
     def read(cls, target: str, at: str, since: str, now: datetime, zone: str) -> Question:
         """Parse a question as a user types it; raises ValueError with a hint.
 
-        ``at`` is the most recent ``14:05``, a time with a date, or a whole day. ``since`` is a
-        duration such as ``24h`` that ends now. With neither, the question is about all time.
+        ``at`` is a time or a whole day. ``since`` is one too, or a duration such as ``24h`` that
+        ends now. With neither, the question is about all time.
         """
         place = Place.parse(target)
         if at and since:
             raise ValueError("at and since are both given: write one of them")
         if since:
-            try:
+            with suppress(ValueError):
                 return cls(place, now - duration.parse(since), now)
-            except ValueError as error:
-                raise ValueError(f"since {since!r}: {error}") from None
+            return cls(place, _read_past("since", since, now, zone).first, now)
         if not at:
             return cls(place, EPOCH, now)
-        local = ZoneInfo(zone)
-        then = _read_time(at.strip(), now, local)
-        if _DATE.fullmatch(at.strip()):
-            end = datetime.combine(then.astimezone(local), time.max, local).astimezone(UTC)
-            return cls(place, then, min(end.replace(microsecond=0), now))
-        return cls(place, then - AROUND, min(then + AROUND, now))
+        first, last, is_day = _read_past("at", at, now, zone)
+        margin = timedelta() if is_day else AROUND
+        return cls(place, first - margin, min(last + margin, now))
 
 
-def _read_time(text: str, now: datetime, zone: ZoneInfo) -> datetime:
-    padded = _SHORT_HOUR.sub(r"\g<1>0\2", text)
+def _read_past(parameter: str, text: str, now: datetime, zone: str) -> TypedTime:
+    """Read a time that has begun. Raises ValueError with a hint."""
+    given = f"{parameter} {clipped(text)!r}"
     try:
-        if _TIME_OF_DAY.fullmatch(padded):
-            clock = time.fromisoformat(padded)
-            then = datetime.combine(now.astimezone(zone), clock, zone)
-            return then if then <= now else datetime.combine(then - timedelta(days=1), clock, zone)
-        is_day = _DATE.fullmatch(text)
-        then = (
-            datetime.combine(date.fromisoformat(text), time()) if is_day else parse_instant(padded)
-        )
-    except ValueError:
-        raise ValueError(f"at {text!r}: not a time: write 14:05 or 2026-12-24 14:05") from None
-    then = then if then.tzinfo else then.replace(tzinfo=zone)
-    if not EPOCH < then <= now:
-        raise ValueError(f"at {text!r}: not in the past: write an earlier time")
-    return then.astimezone(UTC)
+        then = read_time(text, now, zone, prefers_past=True)
+    except ValueError as error:
+        or_duration = ", or a duration like 24h" if parameter == "since" else ""
+        raise ValueError(f"{given} {error}{or_duration}") from None
+    if then.first > now:
+        raise ValueError(f"{given} is {to_minute(then.first, zone)}, which is in the future")
+    return then
 
 
 class Answer(Struct, frozen=True, rename="camel"):
@@ -330,7 +327,7 @@ def answer(question: Question, known: KnownKills, now: datetime) -> Answer:
     links = Counter[_Link]()
     unlisted = 0
     nearest: Kill | None = None
-    unnamed: Kill | None = None
+    blind: dict[_Blind, Kill] = {}
     first_known = began = known.begins or (known.sums.began if known.sums else now)
     for kill in known.all():
         is_in_range = not _time_apart(kill, widened)
@@ -343,8 +340,8 @@ def answer(question: Question, known: KnownKills, now: datetime) -> Answer:
             if len(hits) >= 2 * most:
                 hits = _newest(hits, most)
             continue
-        if is_in_range and (_has_hurt_unnamed(kill) or place.may_have_unnamed_pods_in(kill)):
-            unnamed = kill
+        if is_in_range and (why := _find_blindness(place, kill)):
+            blind[why] = max(blind.get(why, kill), kill, key=_position)
         if nearest is None or _distance(kill, question) < _distance(nearest, question):
             nearest = kill
     count = links.total()
@@ -355,8 +352,14 @@ def answer(question: Question, known: KnownKills, now: datetime) -> Answer:
     has_kills = bool(count or earlier)
     unsure = _describe_missing_records(question, known, began, has_kills=has_kills)
     unsure += _describe_doubts(links)
+    # Beside kills that were found, only an open one still matters: it may be the cause right now.
+    unsure += (
+        why.value.format(place=place, workload=kill.workload, at=to_minute(kill.at, known.zone))
+        for why, kill in blind.items()
+        if why is _Blind.OPEN or not has_kills
+    )
     if not has_kills:
-        unsure += _describe_unnamed(question, known, unnamed)
+        unsure += _describe_totals(question, known)
     return Answer(
         target=str(place),
         since=first_known if question.since == EPOCH else question.since,
@@ -399,9 +402,25 @@ def _widen(question: Question, now: datetime) -> Question:
     return replace(question, until=question.until + AHEAD) if question.until >= now else question
 
 
-def _has_hurt_unnamed(kill: Kill) -> bool:
-    """Whether more workloads had trouble during a kill than its record has room for."""
-    return kill.shown.bystanders is not None and kill.shown.bystanders.more > 0
+class _Blind(Enum):
+    """Why a kill's record can't prove that a place, which it doesn't name, was unharmed."""
+
+    OPEN = "the kill of {workload} at {at} is not over, and may be affecting {place}"
+    UNNAMED = "pods that are not on record may have gone down with {workload} at {at}"
+    UNWATCHED = (
+        "side effects can't be ruled out: chaosd may not have watched {place} during the kill of"
+        " {workload} at {at}"
+    )
+
+
+def _find_blindness(place: Place, kill: Kill) -> _Blind | None:
+    if kill.ended is None:
+        return _Blind.OPEN
+    # More workloads had trouble than the record has room for.
+    has_hurt_unnamed = kill.shown.bystanders is not None and kill.shown.bystanders.more > 0
+    if has_hurt_unnamed or place.may_have_unnamed_pods_in(kill):
+        return _Blind.UNNAMED
+    return None if place.was_watched_in(kill) else _Blind.UNWATCHED
 
 
 def _describe_missing_records(
@@ -461,14 +480,8 @@ def _distance(kill: Kill, question: Question) -> tuple[timedelta, timedelta]:
     return _time_apart(kill, question), abs(question.until - kill.at)
 
 
-def _describe_unnamed(question: Question, known: KnownKills, unnamed: Kill | None) -> Iterator[str]:
-    """Say why even complete records may not name the place.
-
-    ``unnamed`` is a kill in that time whose record lacks some of the pods that it took down.
-    """
-    if unnamed:
-        when = to_minute(unnamed.at, known.zone)
-        yield f"pods that are not on record may have gone down with {unnamed.workload} at {when}"
+def _describe_totals(question: Question, known: KnownKills) -> Iterator[str]:
+    """Say if the question reaches back to kills whose pods are no longer known."""
     periods = known.sums.periods.values() if known.sums else ()
     if periods and question.since < (summed_until := begins(max(periods) + 1)):
         when = to_minute(summed_until, known.zone)

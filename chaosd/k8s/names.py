@@ -24,6 +24,9 @@ SHORT_NAMES = {
 _WELL_KNOWN = frozenset({*API_GROUPS, *CLUSTER_SCOPED, *SHORT_NAMES.values()})
 _NAME = re.compile(r"[A-Za-z0-9]([-.A-Za-z0-9]{0,251}[A-Za-z0-9])?")
 _OWNER_NAME = re.compile(r"[A-Za-z0-9][-.:_A-Za-z0-9]{0,252}")
+_NAMESPACE_OPTION = re.compile(r"(?:^| )(?:-n[ =]?|--namespace[ =])(\S+)")
+_SERVICE_HOST = re.compile(r"([-\w]+)\.([-\w]+)\.svc(\.cluster\.local\.?)?(:[0-9]+)?")
+_PUNCTUATION = re.compile(r"""["'`“”‘’]|(?<=[\w"'`”’])[.,:;]$""")
 _VERSION = re.compile(r"^v[0-9]+((alpha|beta)[0-9]+)?(\.|$)")
 
 
@@ -46,8 +49,9 @@ def parse_name(text: str, kinds: Collection[str] = ()) -> Name:
     ``kinds`` are further known ones. A lowercase ``a/b`` is a namespace and a name, except for
     ``node/b``: only the cluster can tell whether :meth:`Name.as_kind` is meant.
     """
-    has_slash = "/" in text
-    parts = text.strip().split("/") if has_slash else text.split()
+    plain = _as_plain_name(text)
+    has_slash = "/" in plain
+    parts = plain.split("/") if has_slash else plain.split()
     patterns = (_NAME, _NAME, _OWNER_NAME) if has_slash else (_NAME, _NAME)
     if len(parts) > len(patterns) or not all(map(re.fullmatch, patterns, parts, strict=False)):
         raise ValueError(
@@ -61,7 +65,18 @@ def parse_name(text: str, kinds: Collection[str] = ()) -> Name:
             return _with_kind("", kind, name, kinds)
         case [namespace, name]:
             return Name(namespace.lower(), name=name.lower())
-    return Name(text.strip().lower())
+    return Name(plain.lower())
+
+
+def _as_plain_name(text: str) -> str:
+    """Rewrite what was pasted: from a sentence, a kubectl command, or the address of a Service."""
+    text = _PUNCTUATION.sub("", text.strip())
+    if host := _SERVICE_HOST.fullmatch(text):
+        return f"{host[2]}/{host[1]}"
+    if option := _NAMESPACE_OPTION.search(text):
+        name = "/".join(text.replace(option[0], "").split()).removeprefix(f"{option[1]}/")
+        return f"{option[1].lower()}/{name}" if name else option[1]
+    return text
 
 
 def _with_kind(namespace: str, written: str, name: str, kinds: Collection[str]) -> Name:

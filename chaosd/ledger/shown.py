@@ -330,6 +330,8 @@ class Bystanders(Struct, frozen=True, omit_defaults=True):
     """In a few words, why some or all were not measured."""
     counted: int = 0
     """Of how many of the watched workloads real requests were counted too, some minutes later."""
+    namespaces: tuple[str, ...] = ()
+    """The namespaces in which every workload was watched, except for victims and Jobs."""
 
 
 class Burst(Struct, frozen=True, array_like=True):

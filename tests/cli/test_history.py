@@ -54,9 +54,10 @@ def test_an_unknown_name_gets_no_clear_no(shop: Shop) -> None:
     ("args", "says"),
     [
         (("a/b/c/d",), "write a namespace like shop"),
-        (("shop", "--at", "yesterday"), "write 14:05 or 2026-12-24 14:05"),
-        (("shop", "--at", "2199-12-24 14:05"), "at '2199-12-24 14:05': not in the past"),
-        (("shop", "--since", "1 month"), "since '1 month': not a duration"),
+        (("shop", "--at", "lately"), "write one like 2026-12-24 14:05"),
+        (("shop", "--at", "03/04/2025"), "may be March 4 or April 3"),
+        (("shop", "--at", "2198-12-24 14:05"), "is 2198-12-24 14:05 UTC, which is in the future"),
+        (("shop", "--since", "1 month"), "or a duration like 24h"),
         (("shop", "--since", "1h", "--at", "14:05"), "write one of them"),
     ],
 )

@@ -207,7 +207,7 @@ def test_only_the_headline_is_read_out(shop: Served) -> None:
     [
         ("/why?target=wep", 404, "Did you mean shop/Deployment/web?"),
         ("/why?target=a/b/c/d", 422, "names nothing"),
-        ("/why?target=shop&at=late", 422, "write 14:05"),
+        ("/why?target=shop&at=late", 422, "is not a time"),
         ("/why?target=shop/web-nobody", 404, "shop/web-nobody is unknown"),
         ("/why?target=" + "x" * 601, 422, "600 characters"),
         ("/why?target=", 200, "A namespace, a workload, a pod, a node"),

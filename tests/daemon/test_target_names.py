@@ -17,6 +17,8 @@ NODE = WorkloadKey("", "Node", "node-1.example.org")
         *((f"shop/{kind}/web", WEB) for kind in ("deployment", "Deployments", "deploy.apps")),
         ("shop/deployments.v1.apps/web", WEB),
         ("SHOP/DEPLOY/WEB", WEB),
+        *((text, WEB) for text in ("deploy/web -n shop", "--namespace=shop deployment web")),
+        *((text, WEB) for text in ("`shop/Deployment/web`,", "shop/deploy/web -nshop")),
         ("no node-1.example.org", NODE),
         ("nodes/node-1.example.org", NODE),
         ("etcd/main", WorkloadKey("", "Etcd", "main")),

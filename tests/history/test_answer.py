@@ -20,12 +20,16 @@ INTRO = "chaosd evicted this pod as a test."
 TITLE = "shop/Deployment/web, eviction of web-1"
 BEGAN = Sums(datetime(2026, 10, 1, 9, 0, tzinfo=UTC))
 MINUTE = timedelta(minutes=1)
+NAMESPACES = ("bank", "db", "logging", "payments", "sho", "shop", "store")
+WATCHED = Bystanders(9, namespaces=NAMESPACES)
 
 
 def kill(at: str, workload: str = "shop/Deployment/web", pod: str = "web-1", **more: Any) -> Kill:
     """A kill of today that took a minute to recover from."""
     then = datetime.fromisoformat(f"2026-12-03T{at}:00Z")
     usual = {"ended": then + MINUTE, "verdict": "recovered", "seconds": 60}
+    shown = more.pop("shown", Shown())
+    usual["shown"] = msgspec.structs.replace(shown, bystanders=shown.bystanders or WATCHED)
     where = f"{workload.partition('/')[0]}/{pod}"
     return Kill(f"{at}{pod}", then, "web", Action.EVICT, workload, where, **{**usual, **more})
 
@@ -218,7 +222,7 @@ _CART = "store/Deployment/cart"
 @pytest.mark.parametrize(
     "shown",
     [
-        Shown(bystanders=Bystanders(3, (Hurt(_CART, restarts=1),))),
+        Shown(bystanders=Bystanders(3, (Hurt(_CART, restarts=1),), namespaces=NAMESPACES)),
         Shown(hung_callers=HungCallers(1, (HungCaller(_CART, 9, 9),))),
         Shown(callers=RealCallers((Caller(Conduct.KEPT_SENDING, _CART),))),
     ],
@@ -238,6 +242,43 @@ def test_a_kill_that_hurt_more_than_it_names_leaves_a_doubt() -> None:
     assert asked("bank", kill("14:00", shown=shown)).by_chaosd is None
 
 
+@pytest.mark.parametrize("place", ["shop/cart", "bank", "Node/n1", "Etcd/main"])
+def test_an_open_kill_gives_no_clear_no_about_anything(place: str) -> None:
+    result = asked(place, kill("14:00", ended=None))
+    first, doubt = describe_answer(result, NOW, "UTC")
+    assert (result.by_chaosd, first.startswith("no kill is on record")) == (None, True)
+    assert doubt == (
+        "But the kill of shop/Deployment/web at 2026-12-03 14:00 UTC is not over, and may be"
+        f" affecting {place}"
+    )
+
+
+def test_an_open_kill_is_named_beside_the_kills_that_were_found() -> None:
+    (doubt,) = asked("payments", API, kill("13:35", ended=None), at="13:40").unsure
+    assert "is not over" in doubt
+
+
+@pytest.mark.parametrize(
+    ("place", "bystanders"),
+    [
+        ("legacy", WATCHED),
+        ("legacy/Deployment/ftp", WATCHED),
+        ("shop/CronJob/mail", WATCHED),
+        ("Etcd/main", WATCHED),
+        ("shop/cart", Bystanders(why="chaosd restarted")),
+        ("shop/cart", Bystanders(9)),  # as earlier releases stored it
+        ("shop/cart", None),
+    ],
+)
+def test_a_clear_no_needs_proof_that_chaosd_watched(
+    place: str, bystanders: Bystanders | None
+) -> None:
+    other = msgspec.structs.replace(kill("14:00"), shown=Shown(bystanders=bystanders))
+    (doubt,) = asked(place, other).unsure
+    assert f"may not have watched {place} during the kill of shop/Deployment/web" in doubt
+    assert asked(place, other, at="15:00").by_chaosd is False
+
+
 @pytest.mark.parametrize(
     ("at", "since", "until"),
     [
@@ -245,6 +286,9 @@ def test_a_kill_that_hurt_more_than_it_names_leaves_a_doubt() -> None:
         ("2026-12-01 9:05", "2026-12-01 07:50:00", "2026-12-01 08:20:00"),
         ("2026-12-01", "2026-11-30 23:00:00", "2026-12-01 22:59:59"),
         ("2026-12-03", "2026-12-02 23:00:00", "2026-12-03 16:00:00"),
+        ("today", "2026-12-02 23:00:00", "2026-12-03 16:00:00"),
+        ("yesterday 2pm", "2026-12-02 12:45:00", "2026-12-02 13:15:00"),
+        ("Oct 25, 02:30", "2026-10-25 00:15:00", "2026-10-25 01:45:00"),  # that hour came twice
     ],
 )
 def test_times_as_people_type_them(at: str, since: str, until: str) -> None:

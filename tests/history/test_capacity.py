@@ -22,6 +22,7 @@ def measured_kills(count: int, workloads: int) -> list[Kill]:
     for number in range(count):
         kill = a_kill(number, workloads)
         bystanders = Bystanders(dice.randrange(40), seconds=dice.randrange(30, 60))
+        bystanders = replace(bystanders, namespaces=tuple(f"team-{it}" for it in range(20)))
         shown = replace(evidence(dice, kill.workload), bystanders=bystanders)
         revision = Revision(str(dice.randrange(99)), hash_of(kill.workload)[:8])
         seconds = dice.randrange(60)

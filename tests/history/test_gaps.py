@@ -227,11 +227,11 @@ def test_a_deleted_history_gets_back_what_the_ledger_still_has() -> None:
     scene, _, at = after_one_kill()
     wait(scene, 700)
     delete(scene, *NAMES)
-    assert ask(scene, "bank", at).by_chaosd is False
+    assert ask(scene, "Node/n9", at).by_chaosd is False
     wait(scene, 700)
     wait(scene, 2 * DAY)
     assert not scene.ledger().outcomes
-    assert [ask(scene, place, at).by_chaosd for place in ("shop", "bank")] == [True, False]
+    assert [ask(scene, place, at).by_chaosd for place in ("shop", "Node/n9")] == [True, False]
 
 
 def test_damage_to_a_piece_and_to_the_sums_leaves_no_doubt_about_later_times() -> None:

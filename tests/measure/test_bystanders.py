@@ -83,7 +83,8 @@ def test_a_pod_that_was_unstable_before_is_left_out() -> None:
     flap(scene, 1)
     flap(scene, 25)
     scene.run(20)
-    assert kill(scene).hurt == ()
+    bystanders = kill(scene)
+    assert (bystanders.hurt, bystanders.namespaces) == ((), ("shop",))  # its other pod was calm
 
 
 @pytest.mark.parametrize("change", ["nothing", "scale", "image", "kill"])
@@ -102,6 +103,7 @@ def test_rollouts_scaling_and_other_kills_are_left_out(change: str) -> None:
     flap(scene, 20)
     scene.run(50)
     assert len(measured(scene).hurt) == (change == "nothing")
+    assert measured(scene).namespaces == (("shop",) if change in ("nothing", "kill") else ())
 
 
 def test_only_namespaces_that_opted_in_are_read_besides_the_victims() -> None:
@@ -110,7 +112,9 @@ def test_only_namespaces_that_opted_in_are_read_besides_the_victims() -> None:
         dependent(cluster, "open")
         dependent(cluster, "private")
 
-    assert [hurt.workload for hurt in kill(shop(more)).hurt] == ["open/Deployment/api"]
+    bystanders = kill(shop(more))
+    assert [hurt.workload for hurt in bystanders.hurt] == ["open/Deployment/api"]
+    assert bystanders.namespaces == ("open", "shop")
 
 
 def test_the_limit_of_namespaces_is_stated() -> None:

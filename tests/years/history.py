@@ -79,7 +79,8 @@ class HistoryCheck:
         """A history that is never sure would pass every other check."""
         now = self._world.now()
         answer = Asker(self._world).ask(NEVER_TOUCHED, now - AROUND, now)
-        if answer.by_chaosd is not False:
+        # chaosd doesn't watch that place during a kill, and says so. No other doubt names it.
+        if answer.has_kills or any(NEVER_TOUCHED not in why for why in answer.unsure):
             self._world.fail(f"there is no clear no, although all is well: {answer}")
 
     def _inventions(self, kill: Kill) -> Iterator[str]:

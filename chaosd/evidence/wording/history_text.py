@@ -82,13 +82,12 @@ def _describe_hits(answer: Answer, span: str) -> str:
 
 def _describe_no_hit(answer: Answer) -> str:
     """Say that no kill was found, as firmly as the records allow."""
+    # A namespace has no slash, and nor has a name that several objects share.
+    if "/" in answer.target or answer.near:
+        verdict = "no kill is on record for" if answer.unsure else "chaosd did not touch"
+        return f"{verdict} {answer.target}"
     where = f" in {answer.target}" if answer.target else ""
-    if answer.unsure:
-        return f"no kill is on record{where}"
-    # A target with a slash is one object. Any other is a namespace, or empty for everything.
-    if "/" in answer.target:
-        return f"chaosd did not touch {answer.target}"
-    return f"chaosd touched nothing{where}"
+    return f"no kill is on record{where}" if answer.unsure else f"chaosd touched nothing{where}"
 
 
 def describe_others(kill: Kill) -> str | None:

@@ -116,6 +116,7 @@ def compare(
     """Name the workloads whose pods were calm before a kill, and lost readiness or restarted."""
     watched = 0
     hurt = []
+    namespaces = set(before.namespaces) & set(after.namespaces)
     for key, old in before.workloads.items():
         new = after.workloads.get(key, {})
         is_victim = victims.has_workload(key, old)
@@ -126,6 +127,8 @@ def compare(
         ]
         # Each of these has another explanation for its trouble.
         if is_victim or not calm_pods or _is_changing(old, new):
+            if not is_victim:
+                namespaces.discard(key.namespace)
             continue
         watched += 1
         # A pod that is Ready again has lost its readiness in between if it is so since a new time.
@@ -143,6 +146,7 @@ def compare(
         more=len(hurt[MAX_HURT:]),
         seconds=round((now - killed_at).total_seconds()),
         why=listed((*before.gaps, *after.gaps)) or None,
+        namespaces=tuple(sorted(namespaces)),
     )
 
 
