@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from copy import copy
 from datetime import datetime, timedelta
 from http import HTTPStatus
@@ -12,7 +12,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 from starlette.exceptions import HTTPException
 
-from chaosd.calls import CallFailed
+from chaosd.api_client.cluster import ClusterClient
+from chaosd.calls import CallFailed, Forbidden
 from chaosd.config.model import Configuration
 from chaosd.daemon.explain import Explanation, InvalidTargetError, TargetNotFoundError, explain
 from chaosd.daemon.names import Names
@@ -43,16 +44,18 @@ from chaosd.findings import Risks
 from chaosd.history.answer import Question, read_known
 from chaosd.history.days import Days, count_days
 from chaosd.history.gaps import EPOCH
-from chaosd.history.records import Kill
+from chaosd.history.records import HistoryUnreadable, Kill
+from chaosd.history.revision import revision_of
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.context import Context
 from chaosd.kill.forecast import Forecast, quick_forecast
-from chaosd.ledger.ledger import Ledger
+from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.outputs.pages.agenda import Agenda, PolicyAgenda
-from chaosd.outputs.pages.recent import describe_fixed
 from chaosd.outputs.pages.story import Story, story_of_intent, story_of_kill
 from chaosd.outputs.status import KillView, PolicyNow, Status, current_status, kills
 from chaosd.risks.evidence import read_evidence
 from chaosd.text import as_sentence
+from chaosd.victims.workloads import read_workload
 
 _KILL_ID = re.compile("[0-9a-f]{20}")
 _NO_KILL_ID = "That is not the id of a kill, which has 20 hexadecimal digits. Was the link cut off?"
@@ -63,6 +66,8 @@ _NO_SUCH_KILL = (
 _MAX_PODS_EXPLAINED = 20
 _QUESTION_TIMEOUT = 20.0
 """Real seconds that one question may spend on requests to the API server."""
+_OVERVIEW_TIMEOUT = 2.0
+"""The same for the overview, which must say how to stop chaosd even if the API server hangs."""
 MAX_QUESTIONS = 8
 """How many such questions may be answered or waiting. Each holds one of the server's threads."""
 _BAD_QUERY = HTTPStatus.UNPROCESSABLE_ENTITY
@@ -100,6 +105,7 @@ class Api:
         self._cached_forecast: tuple[object, Forecast] | None = None  # with its cache key
         self._days_lock = Lock()
         self._cached_days: tuple[object, Days] | None = None  # with its cache key
+        self._cached_last: tuple[object, Kill | None] | None = None  # with its cache key
 
     def endpoints(self) -> list[Endpoint]:
         """List the endpoints, in the order of the documentation."""
@@ -174,23 +180,40 @@ class Api:
             raise HTTPException(HTTPStatus.NOT_FOUND, " ".join([_NO_SUCH_KILL, *gaps[:3]]))
         return story_of_kill(kill, now)
 
-    def list_confirmed(self, kill: Kill) -> list[str]:
-        """The fixes that a kill has confirmed, in words. That takes its workloads' older kills."""
+    def follow_up(self, story: Story) -> dict[str, Progress]:
+        """What has become of a kill's workloads, by all their kills and their present setups."""
         now, ledger = self.now, self._ledger_or_empty()
-        workloads = set(kill.workloads)
+        workloads = set(story.kill.workloads if story.kill else ())
         with self._exclusive_connection() as connection:
             known = read_known(connection.history, ledger, now, self.zone, workloads).all()
-            kills = [it for it in known if it.at <= kill.at and workloads & {*it.workloads}]
-        assessments = RecentAssessments(kills, now)
-        return [
-            describe_fixed(fixed, workload)
-            for workload in kill.workloads
-            if workload in assessments
-            for fixed in Progress(
-                assessments[workload], withdrawals=ledger.withdrawals(workload)
-            ).fixed
-            if fixed.kill == kill.id
-        ]
+            assessments = RecentAssessments(
+                (it for it in known if workloads & {*it.workloads}), now
+            )
+            reads = ClusterClient(connection.api)
+            setups: dict[str, Revision] = {}
+            for key in {WorkloadKey.parse(fix.workload) for fix in story.fixes}:
+                with suppress(Forbidden):
+                    if key.namespace and (members := read_workload(reads, key)):
+                        setups[str(key)] = revision_of(members.workload)
+        return {
+            name: Progress(assessments[name], setups.get(name, UNKNOWN), ledger.withdrawals(name))
+            for name in sorted(workloads)
+            if name in assessments
+        }
+
+    def last_stored_kill(self) -> Story | None:
+        """The newest kill of the history; None if there is none, or it can't be read at once."""
+        ledger = self._ledger_or_empty()
+        # While the ledger has no kill, the answer changes only if one has passed through it.
+        cache_key = ledger.began, ledger.pruned_until
+        if self._cached_last is None or self._cached_last[0] != cache_key:
+            try:
+                history = self._connection.for_one_question(_OVERVIEW_TIMEOUT).history
+                self._cached_last = cache_key, history.read_newest()
+            except CallFailed, HistoryUnreadable:
+                return None
+        kill = self._cached_last[1]
+        return story_of_kill(kill, self.now) if kill else None
 
     def plan(self, query: PlanQuery) -> Forecast:
         """The part of the forecast that is asked for."""

@@ -33,6 +33,8 @@ from chaosd.daemon.queries import (
 )
 from chaosd.daemon.workloads_page import WorkloadsPage
 from chaosd.evidence.completeness import kills_being_measured
+from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.result import KillResult
 from chaosd.evidence.wording.history_text import describe_answer
 from chaosd.history.answer import Answer, Place, newest_kills
 from chaosd.history.days import Days
@@ -44,6 +46,7 @@ from chaosd.outputs.pages.axis import Axis
 from chaosd.outputs.pages.blackouts import list_blackouts
 from chaosd.outputs.pages.calendar import MONTHS, add_months, twelve_months
 from chaosd.outputs.pages.recent import describe_recent, recently_killed
+from chaosd.outputs.pages.sequel import Sequel
 from chaosd.outputs.pages.story import Story
 from chaosd.outputs.status import current_status
 from chaosd.risks.scan import format_remedy
@@ -53,7 +56,7 @@ from chaosd.text import as_sentence
 lazy from chaosd.outputs.pages.page import configmap, html, status_text
 
 _VARY = {"Vary": "Accept"}
-_MAX_TIME_LENGTH = 40
+_MAX_TIME_LENGTH = 100
 _NAME_ERRORS = (HTTPStatus.NOT_FOUND, HTTPStatus.UNPROCESSABLE_ENTITY)
 
 
@@ -89,7 +92,14 @@ class Pages:
         status = current_status(self._context)
         if not wants_html(request.headers.get("accept", "")):
             return PlainTextResponse(status_text(status, self._namespace), headers=_VARY)
-        fields = {"status": status, **self._recent(), **self._last_and_next_kills(None)}
+        fields: dict[str, Any] = {
+            "status": status,
+            **self._recent(),
+            **self._last_and_next_kills(None),
+        }
+        # The ledger forgets a kill after 25 hours.
+        has_kill = any(it.kill_result is not KillResult.NOT_KILLED for it in fields["kills"] or ())
+        fields["older_kill"] = None if has_kill else self._api.last_stored_kill()
         return self._render("home.html", "./", fields, headers=_VARY)
 
     def _recent(self) -> dict[str, Any]:
@@ -109,18 +119,18 @@ class Pages:
         configuration = self._context.loaded.configuration
         fields = {
             "story": story,
-            "confirmed": self._list_confirmed(story),
+            "sequel": Sequel.of(story, self._follow_up(story)),
             "axis": Axis.of(story.timeline),
             "has_policy": bool(configuration and configuration.policy(story.policy)),
         }
         return self._render("kill.html", "../", fields)
 
-    def _list_confirmed(self, story: Story) -> list[str]:
+    def _follow_up(self, story: Story) -> dict[str, Progress]:
         """Only a final page reads the history, because the others are fetched again and again."""
         if story.kill and story.is_final:
             with suppress(HTTPException):  # the result must show without the API server too
-                return self._api.list_confirmed(story.kill)
-        return []
+                return self._api.follow_up(story)
+        return {}
 
     def _risks(self, _: Request) -> Response:
         return self._render(
@@ -179,6 +189,7 @@ class Pages:
         return self._render("calendar.html", "./", fields)
 
     def _why(self, request: Request) -> Response:
+        """What chaosd did to a target, or to anything, and why it can or can't be killed now."""
         parameters = request.query_params
         target = parameters.get("target", "").strip()
         at = parameters.get("at", "").strip()
@@ -189,21 +200,19 @@ class Pages:
             "kills": (),
             "asked": {},
             "near": (),
+            "nearest": None,
             "older": None,
             "explanation": None,
             "unexplained": "",
             "trouble": "",
         }
-        if not target:  # an empty field is not a question yet
-            return self._render("why.html", "./", fields)
         try:
-            query = read_query(ExplainQuery, parameters)
             question = read_query(HistoryQuery, parameters)
             with self._api.as_one_question() as api:
                 history = api.history(question)
                 fields |= _show_history(question, history, api)
                 if history.known and not at:  # a past time has a history, but nothing to explain
-                    fields |= _explain(query, history, api)
+                    fields |= _explain(history, api)
         except HTTPException as error:
             fields["trouble"] = error.detail
             return self._render("why.html", "./", fields, error.status_code)
@@ -264,17 +273,18 @@ def _show_history(question: HistoryQuery, history: Answer, api: Api) -> dict[str
         "history_lines": [as_sentence(line) for line in lines],
         "kills": history.kills,
         "near": history.near,
+        "nearest": history.nearest if history.known else None,
         "older": history.token,
     }
 
 
-def _explain(query: ExplainQuery, history: Answer, api: Api) -> dict[str, Any]:
+def _explain(history: Answer, api: Api) -> dict[str, Any]:
     """The fields that explain a target. A pod that was killed stands for its workload."""
     parsed = parse_name(history.target)
-    targets = [query.target] if parse_name(query.target).name else []  # not a namespace
+    targets = [history.target] if parsed.name else []  # not a namespace
     name = parsed.name or parsed.namespace
     owners = {owner for kill in history.kills for owner in _find_owners(name, kill)}
-    if len(owners) == 1:
+    if name and len(owners) == 1:
         targets += owners
     why = ""
     for target in targets:

@@ -151,6 +151,15 @@ class HistoryStore:
             if piece and readable < len(piece.lines):
                 on_gap(piece_gap(f"ConfigMap {name} has kills that can't be read", index, sums))
 
+    def read_newest(self) -> Kill | None:
+        """Read the newest stored kill, in two requests. Raises CallFailed and HistoryUnreadable."""
+        sums = self.sums(lambda _: None)
+        if sums is None or not sums.begun:
+            return None
+        document = self._pieces[max(sums.begun.values()) % PIECES].read()
+        kills = read_piece(document.text).kills() if document else ()
+        return max(kills, key=lambda kill: kill.at, default=None)
+
     def read_texts(self) -> Iterator[str]:
         """Yield the stored text of each piece that exists. Raises CallFailed."""
         return (document.text for piece in self._pieces if (document := piece.read()))

@@ -9,7 +9,8 @@ from playwright.sync_api import Page, expect
 
 from chaosd.cli.sandbox import Stage
 from tests.browser.stages import annotated, asked, staged
-from tests.browser.visit import PATIENCE, Visitor, still, visiting
+from tests.browser.visit import DESKTOP, PATIENCE, PHONE, Visitor, still, visiting
+from tests.daemon.served import served
 from tests.support.waiting import until
 
 _TWO_POLICIES = """
@@ -108,6 +109,53 @@ def test_a_time_may_be_short_or_a_date(visitor: Visitor, shop: Stage) -> None:
     page = visitor.tab()
     assert "between" in ask(page, "shop", "9:05")
     assert "chaosd hit shop" in ask(page, "shop", f"{shop.clock.now():%F}")
+
+
+def test_an_open_kill_gives_no_clear_no_about_another_workload(browser, tmp_path) -> None:
+    with served(tmp_path) as shop, visiting(browser, shop.address) as guest:
+        shop.ready()
+        (kill,) = shop.until(lambda: shop.json("history")["kills"], "a kill")
+        page = guest.tab()
+        answer = ask(page, "shop/other", "now")
+        assert ("is not over" in answer, "did not touch" in answer) == (True, False)
+        page.get_by_role("link", name="The nearest kill").click()
+        page.wait_for_url(f"**/kills/{kill['id']}")
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [
+        ("search", "shop/Deployment/search"),
+        ("node-1", "Node/node-1"),
+        *((name, "shop/StatefulSet/cart") for name in ("cart", "Shop/Cart", "cart -n shop")),
+    ],
+)
+def test_a_name_is_taken_as_people_type_it(visitor: Visitor, typed: str, meant: str) -> None:
+    page = visitor.tab()
+    assert "is unknown" not in ask(page, typed)
+    assert page.get_by_role("heading", name=meant, exact=True).is_visible()
+
+
+@pytest.mark.parametrize("viewport", [DESKTOP, PHONE], ids=["desktop", "phone"])
+def test_the_overview_leads_to_all_kills_and_their_times_can_be_pasted(
+    visitor: Visitor, viewport: dict[str, int]
+) -> None:
+    page = visitor.opened("/", viewport=viewport, java_script_enabled=False)
+    page.get_by_role("link", name="All kills", exact=True).click()
+    row = page.get_by_role("table", name="What chaosd did").locator("tbody tr").last
+    link = row.get_by_role("link").get_attribute("href")
+    assert "chaosd hit something" in ask(page, "", row.locator("[data-label=When]").inner_text())
+    assert page.locator("html").evaluate("it => it.scrollWidth <= it.clientWidth")
+    page.goto(link)
+    page.get_by_role("link", name="its status and fixes").click()
+    page.wait_for_url(re.compile(r"/workloads\?target="))
+
+
+def test_an_ambiguous_date_is_explained_and_stays_in_its_field(visitor: Visitor) -> None:
+    page = visitor.tab()
+    assert "may be March 2 or February 3" in ask(page, "", "03/02/2026")
+    assert page.get_by_label("When").input_value() == "03/02/2026"
+    assert visitor.expected("422")
 
 
 def test_workloads_are_filtered_by_a_name_alone(visitor: Visitor) -> None:

@@ -92,6 +92,12 @@ class Served:
             self.pass_second()
         raise AssertionError(f"it never came: {what}\n{self.daemon.lines[-20:]}")
 
+    @contextmanager
+    def another(self, name: str) -> Iterator[Served]:
+        """A second daemon on the same cluster. Only the one whose time passes does anything."""
+        with _serving(self.site, self.clock, name) as other:
+            yield other
+
     @property
     def address(self) -> str:
         """Where it serves."""
@@ -130,17 +136,24 @@ def served(
 ) -> Iterator[Served]:
     """Serve from ``at`` on; ``started``: each of its loops has run once."""
     clock = VirtualClock(at)
-    with Site(folder, text, fill=fill, faults=faults, now=clock.now) as site:
-        daemon = Inside(site, clock, "served")
-        answers = daemon.process.answers(daemon.metrics)
-        assert answers.web
-        server = serve(answers, "127.0.0.1", 0)
-        daemon.process.http.append(server)
-        try:
-            with plain_http.client(base_url=server.address) as client:
-                result = Served(site, daemon, client, answers.web(), clock)
-                if started:
-                    result.pass_second()
-                yield result
-        finally:
-            daemon.process.stop_serving()
+    with (
+        Site(folder, text, fill=fill, faults=faults, now=clock.now) as site,
+        _serving(site, clock, "served") as result,
+    ):
+        if started:
+            result.pass_second()
+        yield result
+
+
+@contextmanager
+def _serving(site: Site, clock: VirtualClock, name: str) -> Iterator[Served]:
+    daemon = Inside(site, clock, name)
+    answers = daemon.process.answers(daemon.metrics)
+    assert answers.web
+    server = serve(answers, "127.0.0.1", 0)
+    daemon.process.http.append(server)
+    try:
+        with plain_http.client(base_url=server.address) as client:
+            yield Served(site, daemon, client, answers.web(), clock)
+    finally:
+        daemon.process.stop_serving()

@@ -6,6 +6,7 @@ from chaosd.kill.admission import Conditions
 from chaosd.outputs.pages.axis import Axis
 from chaosd.outputs.pages.page import configmap, html
 from chaosd.outputs.pages.recent import Killed, describe_recent
+from chaosd.outputs.pages.sequel import Sequel
 from chaosd.outputs.pages.story import Story
 from chaosd.outputs.status import KillView, Status, StatusInputs
 from chaosd.outputs.status import status as status_of
@@ -42,6 +43,7 @@ def home(*kills: KillView, recent: list[Killed] | None = None, **changes: object
         plan=None,
         plan_trouble="not yet",
         kills=kills,
+        older_kill=None,
         recent=recent,
         recent_summary=describe_recent(recent) if recent else None,
     )
@@ -49,4 +51,6 @@ def home(*kills: KillView, recent: list[Killed] | None = None, **changes: object
 
 def page(story: Story) -> Page:
     axis = Axis.of(story.timeline)
-    return shown("kill.html", LATER, "../", story=story, axis=axis, has_policy=True, confirmed=())
+    return shown(
+        "kill.html", LATER, "../", story=story, axis=axis, has_policy=True, sequel=Sequel([], {})
+    )
