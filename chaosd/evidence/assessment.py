@@ -224,6 +224,14 @@ def _assess_if_recovered(kill: Kill, workload: str, shown: Shown) -> WorkloadAss
     why = fate.why
     if is_aimed_at:
         why = kill.why if verdict == kill.verdict else ""
+    # The reason is in the present tense, as in "has not rebooted", and no longer true.
+    if (
+        why
+        and own_verdict == Verdict.NOT_RECOVERED
+        and kill.times
+        and kill.times.healed is not None
+    ):
+        why = f'before its late recovery, chaosd last saw "{why}"'
     return WorkloadAssessment(
         workload=workload,
         at=kill.at,

@@ -181,16 +181,17 @@ def test_a_working_fix_is_notified() -> None:
     """Is told once, if a later kill measured it, and so is the weakness if it comes back."""
     reported, heard = SentLog(), list[str]()
     kills = []
-    drops, fine = Shown((DROPS,)), Shown(passed={DROPS.code: "it accepted them for 11 s"})
+    drops, unmeasured = Shown((DROPS,)), Shown(passed={DROPS.code: "it accepted them for 11 s"})
+    fine = replace(KEPT, passed=unmeasured.passed)
     blind = Shown(passed={"ignoresSigterm": "it ended within 2 s"}, blind="a proxy")
-    for hour, shown in enumerate([drops, drops, Shown(), blind, fine, fine, drops, fine]):
+    for hour, shown in enumerate([drops, drops, Shown(), blind, unmeasured, fine, drops, fine]):
         item = kill(NOW + hour * HOUR, shown=shown, revision=Revision(str(hour // 4), "setup"))
         kills.append(item)
         sent, reported = tell(Situation(item.reserved_at + HOUR / 2, remembered(*kills)), reported)
         heard += [f"{hour}: {message.title.partition('  ')[2]}" for message in sent]
     lucky = f"{EVICTION} (weakness not seen again)"
     weak, fixed = f"{EVICTION} (weakness found)", f"{EVICTION} (your fix works)"
-    assert heard == [f"0: {weak}", f"4: {fixed}", f"6: {weak}", f"7: {lucky}"]
+    assert heard == [f"0: {weak}", f"5: {fixed}", f"6: {weak}", f"7: {lucky}"]
 
 
 @pytest.mark.parametrize("verdict", [None, Verdict.INCONCLUSIVE])

@@ -22,6 +22,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
 from chaosd.evidence.coverage import Basis, BlindSpotKind
+from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.weakness_table import (
     IGNORES_SIGTERM,
     KEEPS_FAILING,
@@ -162,9 +163,8 @@ class Finding(Struct, frozen=True):
             return False
         if self.is_unclean_exit:
             # An idle worker exits cleanly too, so a clean exit counts only after a change.
-            has_changed = _may_differ(earlier.revision, later.revision)
             is_repeated = any(weakness.code == self.code for weakness in later.weaknesses)
-            return has_changed and _has_shown_exit(later) and not is_repeated
+            return self.has_changed_by(later) and _has_shown_exit(later) and not is_repeated
         if self.weakness:
             return later.rules_out(self.weakness, earlier)
         if not self.is_repeated_by(later) or later.has_failed_probe:
@@ -192,6 +192,10 @@ class Finding(Struct, frozen=True):
             door = later.shown.front_door
             return door is not None and not door.other
         return True
+
+    def has_changed_by(self, later: WorkloadAssessment) -> bool:
+        """Whether the workload may have had a new setup or release before a later kill."""
+        return _may_differ(self.assessment.revision, later.revision)
 
     def is_fixed_in(self, later: WorkloadAssessment) -> bool:
         """Whether a later kill rules the finding out, after the change that its fix needs."""
@@ -222,7 +226,9 @@ class Finding(Struct, frozen=True):
         Removing the witness, the path or the Service that showed something is no fix. Nor is
         raising the witness's tolerance.
         """
-        if not (later.outcome.is_conclusive and self.is_absent_from(later)):
+        # A kill that wasn't measured asks for a repeat, so it can't also confirm a fix.
+        has_result = later.outcome.is_conclusive and later.outcome is not Outcome.UNMEASURED
+        if not (has_result and self.is_absent_from(later)):
             return False
         earlier = self.assessment
         if self.weakness:

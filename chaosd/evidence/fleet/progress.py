@@ -275,10 +275,11 @@ class Progress:
             assessment = replace(assessment, outcome=Outcome.FAILED, stayed_down=True)
         self._retest_withdrawn(assessment)
         # The findings of older setups have had their change, so they only need to be ruled out.
+        in_doubt = self._list_causes_in_doubt(assessment)
         for key, finding in [*self._unconfirmed.items()]:
-            if finding.is_ruled_out_by(assessment):
+            if key not in in_doubt and finding.is_ruled_out_by(assessment):
                 self._confirmed[key] = self._unconfirmed.pop(key), assessment
-        self._retest_this_setup(assessment)
+        self._retest_this_setup(assessment, in_doubt)
         findings = [Finding(assessment, weakness) for weakness in assessment.stored_weaknesses]
         if assessment.has_own_failure:
             findings.append(Finding(assessment))
@@ -299,6 +300,16 @@ class Progress:
             self._open_finding(finding)
         self._unknown |= assessment.shown.unknown
         self._update_status(assessment)
+
+    def _list_causes_in_doubt(self, retest: WorkloadAssessment) -> set[str]:
+        """List the weaknesses that explain a failure which this kill doesn't rule out.
+
+        Their fix isn't confirmed either: the report would call it fixed and still to be done.
+        """
+        # A kill that fails has a finding of its own, which is then the one to fix.
+        findings = () if retest.failed else (*self._unconfirmed.values(), *self._open.values())
+        remaining = (it for it in findings if it.explained_by and not it.is_ruled_out_by(retest))
+        return {code for finding in remaining for code in finding.explained_by}
 
     def _update_status(self, assessment: WorkloadAssessment) -> None:
         """Note whether this setup has passed, and record a change of the status."""
@@ -358,13 +369,13 @@ class Progress:
             elif finding.is_repeated_by(assessment) and (has_passed or assessment.failed):
                 del self._withdrawn[key]
 
-    def _retest_this_setup(self, assessment: WorkloadAssessment) -> None:
+    def _retest_this_setup(self, assessment: WorkloadAssessment, in_doubt: set[str]) -> None:
         """Close the open findings that this kill shows to be gone, and record confirmed fixes."""
         for code in assessment.shown.passed:
             self._unknown.pop(code, None)
         causes = {code for finding in self._open.values() for code in finding.explained_by}
         for key, finding in [*self._open.items()]:
-            if finding.is_fixed_in(assessment):
+            if key not in in_doubt and finding.is_fixed_in(assessment):
                 self._confirmed[key] = self._open.pop(key), assessment
             # A survival alone ends no failure, since the same setup can fail one kill in two.
             elif finding.weakness is None and finding.is_ruled_out_by(assessment):
@@ -373,6 +384,9 @@ class Progress:
             # fixed. If it explains an open failure, it stays, because it has that failure's fix.
             elif finding.weakness and key not in causes and finding.is_absent_from(assessment):
                 del self._open[key]
+                # After a change it may be fixed, but this kill had no result to confirm that.
+                if finding.has_changed_by(assessment):
+                    self._unconfirmed[key] = finding
 
     def weaknesses(self, zone: str) -> Iterator[Weakness]:
         """Word the open findings: lost data, other failures from the newest on, then weaknesses.

@@ -21,6 +21,7 @@ from chaosd.evidence.timeline.rows import (
     Tone,
     Unmeasured,
     by_time,
+    failing_time,
     mark_moment,
     seen_row,
     time_span,
@@ -69,9 +70,7 @@ def _build_requests_entry(kill: Kill, pod: CutPod) -> Entry:
         return Unmeasured("requests", "no path from chaosd.io/check-path was requested")
     bursts = moments.failures if moments else ()
     marks = [Mark(Shape.FAILING, burst.first, burst.last) for burst in bursts]
-    when = "none seen" if moments else "no time recorded"
-    if marks:
-        when = time_span(max(0.0, marks[0].start), marks[-1].end)
+    when = failing_time(marks, has_failures=bool(pod.failed_fast or pod.hung) or not moments)
     if moments and moments.tried is not None:
         marks.insert(0, Mark(Shape.WATCHED, 0.0, moments.tried))
     # Requests may fail during a cut, so this row is never red. But they shouldn't hang.

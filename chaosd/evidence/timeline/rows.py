@@ -10,6 +10,7 @@ it was measured.
 """
 
 import math
+from collections.abc import Sequence
 from datetime import timedelta
 from enum import StrEnum
 
@@ -97,6 +98,13 @@ def time_span(start: float, end: float) -> str:
     first = sampled_time(start)
     last = sampled_time(end)
     return f"at {first}" if first == last else f"{first} to {last}"
+
+
+def failing_time(marks: Sequence[Mark], *, has_failures: bool) -> str:
+    """Say when requests failed. A check may have counted failures without keeping their times."""
+    if marks:
+        return time_span(max(0.0, marks[0].start), max(0.0, marks[-1].end))
+    return "no time recorded" if has_failures else "none seen"
 
 
 def mark_moment(seconds: float) -> tuple[Mark, ...]:

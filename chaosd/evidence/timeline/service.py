@@ -28,10 +28,10 @@ from chaosd.evidence.timeline.rows import (
     Tone,
     Unmeasured,
     by_time,
+    failing_time,
     mark_moment,
     sampled_time,
     seen_row,
-    time_span,
     whole_seconds,
 )
 from chaosd.evidence.weakness_table import DROPS_CONNECTIONS, READY_TOO_EARLY
@@ -155,10 +155,8 @@ class ServiceRows:
         marks = [Mark(Shape.FAILING, burst.first, burst.last) for burst in moments.failures]
         if moments.outage and check.method is Method.ENDPOINTS:
             marks = [Mark(Shape.FAILING, *moments.outage)]
-        has_failures = bool(check.failed) or check.served is Served.NO
-        when = "no time recorded" if has_failures else "none seen"
-        if marks:
-            when = time_span(max(0.0, marks[0].start), max(0.0, marks[-1].end))
+        has_failures = bool(check.went_wrong) or check.served is Served.NO
+        when = failing_time(marks, has_failures=has_failures)
         if moments.tried is not None:
             marks.insert(0, Mark(Shape.WATCHED, 0.0, moments.tried))
 

@@ -24,9 +24,9 @@ from chaosd.evidence.timeline.rows import (
     Tone,
     Unmeasured,
     by_time,
+    failing_time,
     mark_moment,
     sampled_time,
-    time_span,
     whole_seconds,
 )
 from chaosd.evidence.witness import (
@@ -50,6 +50,7 @@ from chaosd.text import as_sentence, several
 
 _MAX_NAMED = 10
 _STEPS = ("emptied", "signal", "down", "back", "undone", "recovered")
+_LATE = ("healed", "waiting", "deadline")
 
 
 def build_timeline(
@@ -66,19 +67,16 @@ def build_timeline(
         if isinstance(entry, Unmeasured):
             by_reason.setdefault(entry.why, []).append(entry.what)
     rows = tuple(entry for entry in entries if isinstance(entry, Row))
-    if kill.planned:  # a node's steps come in no fixed order
-        rows = _in_order(rows)
+    # A node's steps come in no fixed order. Of a pod's, only a late recovery and its deadline.
+    rows = _in_order(rows, (*_STEPS, *_LATE) if kill.planned else _LATE)
     return rows, tuple(Unmeasured(_join(names), why) for why, names in by_reason.items())
 
 
-def _in_order(rows: tuple[Row, ...]) -> tuple[Row, ...]:
-    """Sort chaosd's steps and the recovery by time. Other rows keep their places."""
-    steps = iter(sorted(filter(_is_step, rows), key=lambda row: row.marks[-1].end))
-    return tuple(next(steps) if _is_step(row) else row for row in rows)
-
-
-def _is_step(row: Row) -> bool:
-    return row.code in _STEPS and bool(row.marks)
+def _in_order(rows: tuple[Row, ...], codes: tuple[str, ...]) -> tuple[Row, ...]:
+    """Sort the rows with these codes by time. Other rows keep their places."""
+    timed = [row for row in rows if row.code in codes and row.marks]
+    steps = iter(sorted(timed, key=lambda row: row.marks[-1].end))
+    return tuple(next(steps) if row in timed else row for row in rows)
 
 
 def _end_fault_by_recovery(kill: Kill) -> Kill:
@@ -191,7 +189,7 @@ class _Timeline:
     def _outage(self, witnessed: Witnessed, label: str) -> Row:
         kind = self._kill.kind
         marks = tuple(Mark(Shape.FAILING, *outage) for outage in witnessed.outages)
-        when = time_span(marks[0].start, marks[-1].end) if marks else "no time recorded"
+        when = failing_time(marks, has_failures=True)
         if not witnessed.outage:
             return Row("outage", label, "none seen", tone=Tone.GOOD)
         tone = Tone.BAD if is_outage_too_long(witnessed, kind) else Tone.NEUTRAL
@@ -243,7 +241,7 @@ class _Timeline:
                 f"{cost.failed:,} of {several(cost.reads, 'test read')} failed. It had no leader"
                 f" for {in_seconds(cost.leaderless)}."
             )
-            when = "no time recorded" if cost.failed else "none seen"
+            when = failing_time((), has_failures=cost.failed > 0)
             yield Row("etcd", f"Failed reads of etcd {name}", when, note=note)
         if self._action in (Action.KILL, Action.MOVE_LEADER) and not self._kill.etcd:
             yield Unmeasured("failed reads of etcd", self._context.no_result)

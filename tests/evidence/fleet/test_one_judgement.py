@@ -12,7 +12,7 @@ from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.proxied import HitContainer, HitRole
-from chaosd.ledger.shown import Burst, KeptConnection, ServiceCheck, Shown, Weakness
+from chaosd.ledger.shown import Burst, KeptConnection, Method, ServiceCheck, Shown, Weakness
 from chaosd.outputs.pages.recent import recently_killed
 from tests.evidence.findings import drops, showed
 from tests.evidence.kills import DOWN, KEPT, NOW, WEB, kill
@@ -43,6 +43,11 @@ KILLS = {
     "weak": showed(0, Weakness("cutsRequests", "it cut one")),
     "hasty": showed(0, drops()),
     "blind": showed(0, check=ServiceCheck()),
+    "unmeasured": showed(0, check=ServiceCheck(), passed=["dropsConnections"]),
+    "paged": showed(0, drops(), check=replace(DOWN, method=Method.PATH)),
+    "healthy": showed(
+        0, check=replace(KEPT, method=Method.PROBE_PATH), passed=["dropsConnections"]
+    ),
     "crash": showed(0, check=DOWN, action=Action.CRASH),
     "down": kill(0, None),
     "excused": kill(0, None, verdict="forgiven"),
@@ -212,3 +217,28 @@ def test_a_version_label_fixes_no_failure_from_before_the_stable_hash():
     assert judge_workloads(Running({WEB: revision}), kills, NOW).workloads[0].status == "needsFix"
     past = [summary for each in kills for summary in summarize_kill(each)]
     assert unearned_reasons(CRASH, past, revision, NOW, is_asked=False)
+
+
+@named_rows(
+    ("story", "status"),
+    {
+        story: (story, status)
+        for story, status in {
+            "hasty setup unmeasured": "changed",
+            "hasty release unmeasured": "changed",
+            "drops setup unmeasured": "changed",
+            "drops release unmeasured": "needsFix",
+            "paged setup healthy": "changed",
+            "paged release healthy": "needsFix",
+        }.items()
+    },
+)
+def test_a_retest_that_has_to_be_repeated_confirms_no_fix_but_the_repeat_does(story, status):
+    web = report(story)
+    assert (web.status, web.fixed) == (status, ())
+    assert recently_killed(play(story)[0], NOW)[0].confirmed == ()
+    web = report(f"{story} pass")
+    assert (web.status, [(fix.code, fix.kill) for fix in web.fixed]) == (
+        "passed",
+        [("dropsConnections", "4")],
+    )

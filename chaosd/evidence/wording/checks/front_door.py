@@ -16,7 +16,7 @@ from chaosd.evidence.checks.front_door import FrontDoorCheck
 from chaosd.evidence.next_steps import Step
 from chaosd.evidence.service_figures import describe_failed
 from chaosd.evidence.timeline.context import TimelineContext
-from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, Tone, Unmeasured, time_span
+from chaosd.evidence.timeline.rows import Entry, Mark, Row, Shape, Tone, Unmeasured, failing_time
 from chaosd.evidence.wording.checks.base import CHECK_CPU, AdditionalWording
 from chaosd.ledger.shown import DoorCause, Served
 from chaosd.text import as_sentence, several
@@ -75,7 +75,7 @@ class FrontDoorWording(AdditionalWording[FrontDoorCheck]):
         yield Row(
             "frontDoor",
             "Failed at the load balancer",
-            time_span(marks[0].start, marks[-1].end) if marks else "none seen",
+            failing_time(marks, has_failures=door.failed > 0),
             (Mark(Shape.WATCHED, 0.0, door.tried), *marks),
             tones.get(door.served, Tone.NEUTRAL),
             as_sentence(figures) if (figures := self.cost(in_full=True)) else "",
