@@ -5,7 +5,7 @@ from http import HTTPStatus
 from threading import Lock
 from typing import Annotated
 
-from msgspec import Meta, Struct
+from msgspec import Meta
 from starlette.datastructures import QueryParams
 from starlette.exceptions import HTTPException
 
@@ -14,25 +14,19 @@ from chaosd.daemon.queries import WorkloadsQuery, read_query
 from chaosd.evidence.fleet.report import Evidence
 from chaosd.history.answer import newest_kills
 from chaosd.kill.context import Context
-from chaosd.outputs.pages.matrix import Rows, Selection, lay_out
+from chaosd.outputs.pages.matrix import Selection, lay_out
 
 MAX_AGE = timedelta(minutes=1)
 """For how long the workloads aren't listed again, unless a kill has brought new evidence."""
 _MAX_WAIT_SECONDS = 20.0
 
-_Owner = Annotated[str, Meta(max_length=253, description="an owner, or - for no owner")]
-_Group = Annotated[str, Meta(max_length=253, description="the code of a cause or an obstacle")]
-_Rows = Annotated[Rows, Meta(description=f"one of {', '.join(Rows)}")]
 _PageNumber = Annotated[int, Meta(ge=1, description="a page number, from 1")]
 
 
-class MatrixQuery(Struct, frozen=True):
+class MatrixQuery(WorkloadsQuery, frozen=True):
     """Which rows of the matrix to show."""
 
-    owner: _Owner | None = None
-    show: _Rows = Rows.ALL
     page: _PageNumber = 1
-    group: _Group | None = None
 
 
 class WorkloadsPage:
@@ -46,12 +40,11 @@ class WorkloadsPage:
 
     def fields(self, parameters: QueryParams) -> dict[str, object]:
         """The fields of the template for a query. Raises HTTPException."""
-        place = read_query(WorkloadsQuery, parameters)
         query = read_query(MatrixQuery, parameters)
         selection = Selection(
-            query.owner, place.target or None, query.show, query.page, query.group
+            query.owner, query.target or None, query.show, query.page, query.group
         )
-        return {"matrix": lay_out(self._evidence(place), selection)}
+        return {"matrix": lay_out(self._evidence(WorkloadsQuery(query.target)), selection)}
 
     def _evidence(self, place: WorkloadsQuery) -> Evidence:
         """Readers wait for each other, since most of them need the same answer."""

@@ -66,6 +66,7 @@ def read_evidence(
         withdrawals=ledger.withdrawals,
         system=services.system,
         losses=ledger.losses,
+        findings=night.found.worst,
     )
     del night  # it names most workloads once for each rule
     evidence = judge_workloads(

@@ -2,6 +2,8 @@
 
 import re
 
+from playwright.sync_api import expect
+
 from tests.browser.page_checks import violations, wider_than_the_screen
 from tests.browser.visit import PHONE, Visitor
 
@@ -35,3 +37,26 @@ def test_a_policy_has_a_page_of_its_own(visitor: Visitor) -> None:
     assert set(page.locator("td[data-label=Policy] a").all_inner_texts()) == {"web"}
     assert violations(page) == []
     assert wider_than_the_screen(page) <= 0
+
+
+def test_the_keyboard_shows_a_days_details(visitor: Visitor) -> None:
+    """Tab moves between months, and the arrows between days."""
+    page = visitor.opened("/calendar?from=2030-01", viewport=PHONE, reduced_motion="reduce")
+    page.get_by_role("link", name="A year later").focus()
+    for key in ("Tab", "Tab", "ArrowDown", "ArrowRight"):
+        page.keyboard.press(key)
+    day = page.get_by_role("table", name="February 2030").locator("td:focus")
+    assert day.locator(".date").inner_text() == "9"
+    details = day.locator(".vh")
+    assert "open" in details.inner_text()
+    expect(details).to_be_in_viewport(ratio=1)
+    assert details.evaluate("one => one.offsetWidth") > 200
+    assert wider_than_the_screen(page) <= 0
+
+
+def test_a_tap_shows_a_days_details_without_javascript(visitor: Visitor) -> None:
+    page = visitor.opened("/calendar", viewport=PHONE, java_script_enabled=False, has_touch=True)
+    page.locator(".today").tap()
+    box = page.locator(".today .vh").bounding_box()
+    assert box
+    assert box["width"] > 200

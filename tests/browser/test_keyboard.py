@@ -7,7 +7,8 @@ from tests.browser.visit import DESKTOP, PHONE, VIEWS, Visitor, still
 _STOPS = """
   () => [...document.querySelectorAll(
     "a[href], button, input:not([type=hidden]), select, summary, [tabindex='0']"
-  )].map((one, nth) => { one.dataset.nth = nth; return nth; })
+  )].filter((one) => one.checkVisibility())
+    .map((one, nth) => { one.dataset.nth = nth; return nth; })
 """
 _HERE = """
   () => {

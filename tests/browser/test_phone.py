@@ -3,9 +3,12 @@
 from collections import Counter
 
 import pytest
-from playwright.sync_api import Page
+from playwright.sync_api import Page, expect
 
+from chaosd.cli.sandbox import Stage
+from tests.browser.stages import status_of
 from tests.browser.visit import DESKTOP, PHONE, VIEWS, Visitor, still
+from tests.support.waiting import until
 
 TABLES = ("/", "/workloads", "/why?target=shop/StatefulSet/cart")
 ROLES = ("table", "rowgroup", "row", "columnheader", "rowheader", "cell")
@@ -90,3 +93,29 @@ def test_tables_stay_tables(visitor: Visitor, view: str) -> None:
     page.set_viewport_size({"width": 360, "height": 740})
     assert page.locator("main .scroll thead").first.bounding_box()["width"] <= 1  # type: ignore[index]
     assert roles(page) == wide
+
+
+@pytest.mark.parametrize(
+    ("view", "answers"),
+    [
+        ("/workloads", [".lead", "#causes"]),
+        ("/workloads?target=shop/Deployment/web", [".lead", ".matrix tbody tr"]),
+        ("/why?target=shop/Deployment/web", ["#history-h + p"]),
+    ],
+)
+def test_the_answers_are_on_the_first_screen(
+    visitor: Visitor, view: str, answers: list[str]
+) -> None:
+    page = visitor.opened(view, viewport=PHONE)
+    for answer in answers:
+        expect(page.locator(answer)).to_be_in_viewport(ratio=1)
+
+
+def test_advice_follows_the_answers_and_the_way_to_stop(visitor: Visitor, shop: Stage) -> None:
+    until(lambda: status_of(shop)["dataLost"], "the demo's lost data", 170)
+    page = still(visitor.tab(viewport=PHONE))
+    page.goto("/")
+    for answer in ("h1", ".last", "#because > p:has(> strong:only-child)"):
+        expect(page.locator(answer).first).to_be_in_viewport(ratio=1)
+    top = "one => one.getBoundingClientRect().top"
+    assert page.locator("#stop").evaluate(top) < page.locator(".advice").first.evaluate(top)

@@ -64,7 +64,8 @@ def test_which_workloads_survive_failure(shop: Shop) -> None:
         assert words in " ".join(answer.out.split()), answer
 
     result = shop.say("report", "shop/api", "-f", shop.file, "-o", "json").json
-    assert (result["services"], result["survived"], result["recovered"]) == (1, 0, 1)
+    assert (result["services"], result["survived"], result["recovered"]) == (1, 0, 0)
+    assert result["overview"]["counts"]["unjudged"] == 1
     (api,) = result["workloads"]
     assert (api["kills"], api["survived"], api["recovered"]) == (1, 0, 1)
     for wrong in ("shop/wbe", "shpo"):

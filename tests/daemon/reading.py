@@ -19,7 +19,10 @@ class Page(HTMLParser):
         self.wrong: list[str] = []
         self.elements: list[tuple[str, Attributes]] = []
         self.texts: dict[str, str] = {}
+        self.contents: list[tuple[str, Attributes, str]] = []
+        """Each element that has an end tag, with all the text in it, in the order of those tags."""
         self._open: list[str] = []
+        self._starts: list[tuple[Attributes, int]] = []
         self._words: list[str] = []
         self.feed(text)
         self.close()
@@ -38,6 +41,7 @@ class Page(HTMLParser):
             self.wrong.append(f"<{tag}> has an attribute twice")
         if tag not in VOID:
             self._open.append(tag)
+            self._starts.append((result, len(self._words)))
 
     def handle_startendtag(self, tag: str, attrs: Sequence[tuple[str, str | None]]) -> None:
         if tag not in SHAPES | VOID:
@@ -47,6 +51,9 @@ class Page(HTMLParser):
     def handle_endtag(self, tag: str) -> None:
         if not self._open or self._open.pop() != tag:
             self.wrong.append(f"</{tag}> closes nothing")
+        else:
+            attributes, start = self._starts.pop()
+            self.contents.append((tag, attributes, "".join(self._words[start:])))
 
     def handle_data(self, data: str) -> None:
         self._words.append(data)

@@ -8,23 +8,24 @@ from collections.abc import Iterator
 from contextlib import closing
 from datetime import timedelta
 from random import Random
-from textwrap import dedent
 from typing import Any
 
 import pytest
 import yaml
+from msgspec.structs import replace
 
 from chaosd.api_client.api import STRATEGIC
 from chaosd.evidence.fixes.patches import is_patch
 from chaosd.findings import Finding, Manifest
 from chaosd.risks.cluster import HOSTNAME, ZONE
 from chaosd.risks.pod_template import PREFERRED, REQUIRED
-from chaosd.risks.scan import format_remedy
+from chaosd.risks.rules import RULES
 from chaosd.risks.zone_scan import EACH, scan_zones
 from chaosd.sandbox.writes import MERGE_PATCH, apply_patch
 from tests.contract.manifests import Json
 from tests.contract.site import Caller
 from tests.measure.shapes import GRACE, advise, draw_spec
+from tests.outputs.pages.boxes import as_scanned, copy_from, risks_page
 from tests.real.control_plane import binary, running_control_plane
 from tests.risks.sandboxed import lab_with
 from tests.risks.scans import TOO_TIGHT, scan
@@ -124,7 +125,7 @@ def test_patches_of_budgets_and_placement_change_only_what_they_name(apply) -> N
         pod |= drawn["Deployment"]["spec"]["template"]["spec"]
         for finding in scan_on_one_node(manifests):
             for change in finding.change:
-                kind, patch = change["kind"], as_printed(change)
+                kind, patch = change["kind"], as_printed(finding, change)
                 if finding.rule in MAY_CHANGE and kind == "Deployment":
                     continue  # the test above has it
                 before, after = apply(manifests[kind], patch)
@@ -172,9 +173,12 @@ def scan_on_one_node(manifests: dict[str, Json]) -> list[Finding]:
     return list({repr(finding.change): finding for finding in found}.values())
 
 
-def as_printed(change: Manifest) -> str:
-    _, *lines = format_remedy([change], (), "")
-    return dedent("\n".join(lines))
+def as_printed(finding: Finding, change: Manifest) -> str:
+    """The whole box that the page "Risks" has for one change of a finding."""
+    alone = replace(finding, rule=next(iter(RULES)), change=(change,), create=(), run="")
+    [(box, _)] = copy_from(risks_page(as_scanned([alone])))
+    assert box
+    return box
 
 
 def manifests_of(spec: Json) -> dict[str, Json]:
@@ -199,7 +203,7 @@ def list_patches(manifests: dict[str, Json], random: Random) -> Iterator[tuple[s
             yield code, follow_words(remedy, spec)
     for finding in findings(read(manifests)):
         for change in finding.change:
-            yield finding.rule, as_printed(change)
+            yield finding.rule, as_printed(finding, change)
 
 
 def follow_words(advice: str, spec: Json) -> str:

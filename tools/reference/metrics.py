@@ -155,7 +155,7 @@ _LABELS: dict[str, str] = {
     "problem": "what was seen, in a sentence; a probe that failed comes first",
     "fix": "the suggested fix in one line, if there is one",
     "status": "a service's [standing](output.md#status-result-and-standing). In `chaosd_workloads`:"
-    " `weak` (it has a known weakness), else `survived`, `recovered`, `unmeasured` or `untested`",
+    " `weak` for `needsFix`, `survived` for `passed`, and `unmeasured` for `unjudged`",
     "cause": "the code of a weakness; `notServed-crash` and so on for failed requests that no"
     " weakness explains",
     **dict.fromkeys(_IN_WORDS, "text from `chaosd report`"),

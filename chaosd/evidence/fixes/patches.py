@@ -15,7 +15,6 @@ The last two work on the text, and expect the layout that the first one writes.
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from textwrap import dedent
 
 from msgspec.structs import replace
 
@@ -130,19 +129,12 @@ def common_remedy(remedies: Iterable[str | None]) -> str | None:
     return _CONTAINER_NAME.sub(lambda _: common_names.pop(0), distinct.pop()) or None
 
 
-def without_path(patch: str) -> list[str]:
-    """Return the lines of a patch without ``spec:`` and ``template:``, and then its comments."""
-    lines = [line for line in patch.split("\n") if line.strip() not in ("", *_MANIFEST_PATH)]
-    keys = dedent("\n".join(line for line in lines if not line.startswith("#")))
-    return [*filter(None, keys.split("\n")), *(line for line in lines if line.startswith("#"))]
-
-
 def patch_settings(patch: str) -> list[str]:
     """Shorten a patch to a line of YAML for each key, and then its comments.
 
     The path to the pod is left out.
     """
-    lines = without_path(patch)
+    lines = [line for line in patch.split("\n") if line.strip() not in ("", *_MANIFEST_PATH)]
     comments = [line for line in lines if line.startswith("#")]
     return [*_join_blocks([line for line in lines if not line.startswith("#")]), *comments]
 

@@ -6,5 +6,6 @@ kills of the last 90 days and the workloads that run now (the *fleet*). For exam
 kills become "300 services: 190 need a fix", and one cause in a shared Helm chart.
 
 Read ``report`` first: it builds the report. ``progress`` decides a workload's status, ``tally``
-counts its kills, and ``overview`` sums up the fleet. Nothing here reads the cluster or the clock.
+counts its kills, and ``overview`` sums up the fleet. Pages, JSON and metrics show those counts, and
+``groups`` finds the services behind each. Nothing here reads the cluster or the clock.
 """

@@ -25,7 +25,6 @@ from chaosd.evidence.fixes.patches import (
     for_any_container,
     is_patch,
     patch_settings,
-    without_path,
 )
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.progress import ToFix
@@ -142,21 +141,11 @@ class Cause(Struct, frozen=True, rename="camel"):
         return self.remedy if is_patch(self.remedy) else None
 
     @property
-    def has_patch(self) -> bool:
-        """Whether the report shows a patch for this cause."""
-        return self.patch is not None
-
-    @property
     def scope(self) -> str | None:
         """Which services the fix is for; None if it fits all."""
         if self.usual_patch:
             return f"For {self.usual_patch.services:,} of them (the rest differ)"
         return f"For those from chart {self.remedy_chart}" if self.remedy_chart else None
-
-    @property
-    def pod_patch(self) -> str:
-        """The patch from the pod's spec down, with a line for each key."""
-        return "\n".join(without_path(self.patch or ""))
 
     @property
     def settings(self) -> list[str]:

@@ -32,6 +32,11 @@ class Column(NamedTuple):
         return nouns(self.action, without_drain=self.without_drain)[1]
 
     @property
+    def id(self) -> str:
+        """The column's name in URLs."""
+        return f"{self.action}-withoutDrain" if self.without_drain else self.action
+
+    @property
     def heading(self) -> str:
         """The column's name at the start of a line, with a capital. "etcd" gets none."""
         kind = self.kind

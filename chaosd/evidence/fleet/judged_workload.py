@@ -24,8 +24,9 @@ from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus, Outdate
 from chaosd.evidence.fleet.obstacles import Unjudged
 from chaosd.evidence.fleet.progress import Fixed, ServiceStatus, StatusChange, ToFix
 from chaosd.evidence.fleet.tally import Tally
-from chaosd.evidence.weakness_table import CALLER_STAYS, NOT_SERVED, facts_of_weakness
+from chaosd.evidence.weakness_table import CALLER_STAYS, LOSES_DATA, NOT_SERVED, facts_of_weakness
 from chaosd.evidence.wording.untested import describe_how_to_test, spell_out
+from chaosd.findings import Finding
 from chaosd.history.kinds import nouns
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.shown import Weakness
@@ -92,6 +93,8 @@ class Judgement(Struct, frozen=True, rename="camel"):
     """The workloads that stay connected to its frozen pods. That fix is theirs."""
     withdrawn: tuple[FailureKind, ...] = ()
     """The kinds whose last failure a person has forgiven. Their counts stay."""
+    risk_findings: tuple[Finding, ...] = ()
+    """Those ``risks`` for which the nightly scan has kept the details, with their patches."""
 
     @property
     def is_service(self) -> bool:
@@ -100,8 +103,13 @@ class Judgement(Struct, frozen=True, rename="camel"):
 
     @property
     def needs_test(self) -> bool:
-        """Whether no kill of the workload counts. A witness needs none: chaosd spares it."""
-        return not (self.kills or self.is_witness)
+        """Whether the workload counts as untested. A witness doesn't: chaosd spares it."""
+        return self.is_service and self.status is ServiceStatus.UNTESTED
+
+    @property
+    def has_old_loss(self) -> bool:
+        """Whether the workload lost data before a change, and no kill has confirmed a fix."""
+        return any(cause.code == LOSES_DATA for cause in self.to_retest)
 
     @property
     def count_in_words(self) -> str:
@@ -125,6 +133,11 @@ class Judgement(Struct, frozen=True, rename="camel"):
     def has_findings_of_several_kinds(self) -> bool:
         """Whether the open problems come from more than one kind of failure."""
         return len({to_fix.action for to_fix in self.to_fix}) > 1
+
+    def finding_of(self, risk: Weakness) -> Finding | None:
+        """Return the nightly scan's details on a weakness of :attr:`fixes`, if it has them."""
+        same_rule = (finding for finding in self.risk_findings if finding.rule == risk.code)
+        return next((same for same in same_rule if as_sentence(same.what) == risk.said), None)
 
     def caption_of(self, findings: Sequence[Weakness]) -> str | None:
         """Write the line that introduces the fix of one group of :attr:`fixes`.

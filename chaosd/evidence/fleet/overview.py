@@ -23,7 +23,6 @@ from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.obstacles import NEEDS_WITNESS, PHRASES
 from chaosd.evidence.fleet.partial_passes import UNSEEN_PHRASES, find_unseen
 from chaosd.evidence.fleet.progress import ServiceStatus, StatusChange
-from chaosd.evidence.weakness_table import LOSES_DATA
 from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.text import several
 
@@ -59,14 +58,18 @@ class Counts(Struct, frozen=True, rename="camel"):
         return sum(self[status] for status in ServiceStatus)
 
     @property
+    def phrases(self) -> dict[ServiceStatus, str]:
+        """Each count that isn't zero in words, such as "3 need a fix"."""
+        statuses = (status for status in ServiceStatus if self[status])
+        return {status: several(self[status], *PREDICATES[status]) for status in statuses}
+
+    @property
     def in_short(self) -> str:
-        """The counts in one sentence, without those that are zero."""
-        statuses = [status for status in ServiceStatus if self[status]]
-        parts = [several(self[status], *_PREDICATES[status]) for status in statuses]
-        return f"{several(self.total, 'service')}: {', '.join(parts)}."
+        """The counts in one sentence."""
+        return f"{several(self.total, 'service')}: {', '.join(self.phrases.values())}."
 
 
-_PREDICATES = {
+PREDICATES = {
     ServiceStatus.NEEDS_FIX: ("needs a fix", "need a fix"),
     ServiceStatus.CHANGED: ("awaits a retest", "await a retest"),
     ServiceStatus.PASSED: ("passed", "passed"),
@@ -198,14 +201,6 @@ class Overview(Struct, frozen=True, rename="camel"):
             sentences.append(f"{waiting} a retest, after a change or chaosd forgive.")
         return " ".join(sentences) or None
 
-    def members(self, group: str) -> tuple[str, Sequence[str]] | None:
-        """Look up the title and the workloads of a cause or a group, by its name in URLs."""
-        groups = {cause.id: (cause.title, cause.workloads) for cause in self.causes}
-        for heading, obstacles in self.groups:
-            for obstacle in obstacles:
-                groups[obstacle.code] = f"{heading}: {obstacle.in_short}", obstacle.workloads
-        return groups.get(group)
-
 
 def build_overview(
     services: Sequence[Judgement], begins: datetime, now: datetime, zone: str
@@ -220,14 +215,6 @@ def build_overview(
     recovered = [service for service in services if service.status is ServiceStatus.RECOVERED]
     tallies = (tally for service in recovered for tally in service.by_action)
     commands = (spot.command for tally in tallies for spot in tally.blind_spots)
-    fixed = 0
-    old_losses = []
-    for service in services:
-        # A fix that a calling service made counts for that caller alone.
-        if service.fixed:
-            fixed += any(now - fix.at <= FIXED_SPAN for fix in service.fixed if not fix.caller)
-        if service.to_retest and any(cause.code == LOSES_DATA for cause in service.to_retest):
-            old_losses.append(service.workload)
     return Overview(
         recovered=_group(((service.status, service) for service in recovered), _STAND_IN),
         path_command=next(filter(None, commands), None),
@@ -237,11 +224,17 @@ def build_overview(
         blocked=_group(blocked, PHRASES),
         left_out=_group(left_out, PHRASES),
         blind_spots=_group(unseen, UNSEEN_PHRASES),
-        fixed=fixed,
+        fixed=sum(is_lately_fixed(service, now) for service in services),
         with_risks=sum(bool(service.risks) for service in services),
-        old_losses=tuple(old_losses),
+        old_losses=tuple(service.workload for service in services if service.has_old_loss),
         weeks=tuple(_count_weeks(services, counts, begins, now.astimezone(ZoneInfo(zone)))),
     )
+
+
+def is_lately_fixed(service: Judgement, now: datetime) -> bool:
+    """Whether a kill has confirmed a fix in the service within :data:`FIXED_SPAN`."""
+    # A fix that a calling service made counts for that caller alone.
+    return any(now - fix.at <= FIXED_SPAN for fix in service.fixed if not fix.caller)
 
 
 def _group[Code: str](

@@ -13,6 +13,7 @@ of its manifest that decides how it takes a failure, such as its probes: kills c
 changes. A *witness* is an owner's own test client, which runs as a workload too.
 """
 
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
@@ -43,6 +44,7 @@ from chaosd.evidence.weakness_table import LOSES_DATA
 from chaosd.evidence.witness import weakness_of_loss
 from chaosd.evidence.wording.checks.table import what_counts
 from chaosd.evidence.workload_assessment import WorkloadAssessment, since_last_change
+from chaosd.findings import Finding
 from chaosd.history.answer import Place
 from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill, Sum
@@ -60,6 +62,14 @@ COMMON_FAILURES = tuple(
     FailureKind.of(action) for action, facts in ACTIONS.items() if facts.is_common
 )
 """Every service meets these failures sooner or later, so reports point out untested ones."""
+_WORST_FIRST = (
+    ServiceStatus.NEEDS_FIX,
+    ServiceStatus.CHANGED,
+    ServiceStatus.UNJUDGED,
+    ServiceStatus.UNTESTED,
+    ServiceStatus.RECOVERED,
+    ServiceStatus.PASSED,
+)
 _MANY_SURVIVALS = 5
 """From so many survivals on, only the age of the last test decides a workload's place."""
 _DECIDED_BY_PODS = (Spared.NOT_OPTED_IN, Spared.NOT_SELECTED)
@@ -88,26 +98,43 @@ class KindSummary(Struct, frozen=True, rename="camel"):
         return Column(self.action, self.without_drain)
 
     @property
+    def counts(self) -> dict[FailureKindStatus, int]:
+        """How many services have each status. Those that have changed since are untested."""
+        return {
+            FailureKindStatus.SURVIVED: self.survived,
+            FailureKindStatus.FAILED: self.failed,
+            FailureKindStatus.RECOVERED: self.only_recovered,
+            FailureKindStatus.UNMEASURED: self.unmeasured - self.only_recovered,
+            FailureKindStatus.UNTESTED: self.untested,
+        }
+
+    @property
+    def phrases(self) -> dict[FailureKindStatus, str]:
+        """The survivals in words, and then the other counts that aren't zero."""
+        words = {
+            FailureKindStatus.FAILED: "did not",
+            FailureKindStatus.UNMEASURED: f"recovered ({what_counts(self.action)} not measured)",
+        }
+        others = {
+            status: f"{count:,} {words.get(status, status)}"
+            for status, count in self.counts.items()
+            if count and status is not FailureKindStatus.SURVIVED
+        }
+        survived = f"{several(self.survived, 'service')} survived"
+        return {FailureKindStatus.SURVIVED: survived} | others
+
+    @property
     def in_short(self) -> str:
         """The counts in one sentence, such as "Evictions: 8 services survived, 1 did not." """
-        missing = self.unmeasured - self.only_recovered
-        counts = (
-            (self.failed, "did not"),
-            (self.only_recovered, "recovered"),
-            (missing, f"recovered ({what_counts(self.action)} not measured)"),
-            (self.untested, "untested"),
-        )
-        others = "".join(f", {count:,} {words}" for count, words in counts if count)
-        kind = self.column.kind.capitalize()
-        return f"{kind}: {several(self.survived, 'service')} survived{others}."
+        return f"{self.column.kind.capitalize()}: {', '.join(self.phrases.values())}."
 
 
 class Evidence(Struct, frozen=True, rename="camel"):
     """The report: what is known of the workloads of a cluster, worst first. It is public JSON.
 
-    Each of the ``services`` is counted once: as ``weak`` if it has a known weakness, else as
-    ``recovered`` or ``untested``. Of the recovered ones, ``survived`` counts those that passed a
-    measurement too.
+    ``services`` is the total of ``overview.counts``, and ``weak`` (needs a fix), ``survived``
+    (passed), ``recovered`` and ``untested`` repeat four of those counts. ``workloads`` also has
+    the witnesses, which no count includes.
     """
 
     now: datetime
@@ -137,45 +164,34 @@ class Evidence(Struct, frozen=True, rename="camel"):
     """Each etcd cluster or component that needs a fix or a retest."""
 
     def only(self, judged: Sequence[Judgement]) -> Evidence:
-        """Return the report about these workloads alone, with new counts and a new overview."""
+        """Return the report about these workloads alone, worst first and counted again."""
+        judged = sorted(judged, key=_rank_worst_first)
         services = [judgement for judgement in judged if judgement.is_service]
         begins = self.since or self.now - EVIDENCE_SPAN
         overview = build_overview(services, begins, self.now, self.timezone)
-        return replace(self._count(judged), overview=overview)
+        counts = overview.counts
+        tallies = (tally for service in services for tally in service.by_action)
+        return replace(
+            self,
+            workloads=tuple(judged),
+            overview=overview,
+            services=counts.total,
+            survived=counts.passed,
+            weak=counts.needs_fix,
+            untested=counts.untested,
+            recovered=counts.recovered,
+            by_action=tuple(summarize_kinds(tallies, counts.total)),
+        )
 
     def of_owner(self, owner: str) -> Evidence:
         """Return the report about one owner's workloads."""
         owned = [judgement for judgement in self.workloads if judgement.is_of(owner)]
         return replace(self.only(owned), control_plane=())
 
-    def _count(self, judged: Sequence[Judgement]) -> Evidence:
-        """Return the report with these workloads and their counts, but the same overview."""
-        without_weakness = [judgement for judgement in judged if not judgement.weaknesses]
-        recovered = sum(bool(judgement.kills) for judgement in without_weakness)
-        return replace(
-            self,
-            services=len(judged),
-            survived=sum(bool(judgement.survived) for judgement in without_weakness),
-            weak=len(judged) - len(without_weakness),
-            untested=len(without_weakness) - recovered,
-            workloads=tuple(judged),
-            recovered=recovered,
-            by_action=tuple(_summarize_kinds(judged)),
-        )
-
-    def without_witnesses(self) -> Evidence:
-        """Return the report for people, in which a witness doesn't count as a service."""
-        services = []
-        with_findings = []
-        for judgement in self.workloads:
-            if judgement.is_service:
-                services.append(judgement)
-            # A witness is listed only for its findings.
-            elif judgement.weaknesses or judgement.coincidences:
-                with_findings.append(judgement)
-        # Whoever asks about witnesses alone gets them.
-        shown = (*services, *with_findings) if services else self.workloads
-        return replace(self._count(services), workloads=shown)
+    @property
+    def counted(self) -> list[Judgement]:
+        """The workloads that count as services, worst first."""
+        return [judgement for judgement in self.workloads if judgement.is_service]
 
     @property
     def not_counted(self) -> str | None:
@@ -186,7 +202,7 @@ class Evidence(Struct, frozen=True, rename="camel"):
     @property
     def in_short(self) -> str:
         """The report's first line, such as "300 services: 190 need a fix, 110 passed"."""
-        if self.overview.counts.total:
+        if self.services:
             return self.overview.counts.in_short
         if self.workloads:
             return "No services: a witness isn't tested, because it is a test client."
@@ -279,6 +295,8 @@ class Running(Struct, frozen=True):
     """The workloads of kube-system, which are no services."""
     losses: Mapping[str, Loss] = {}
     """The lost data that nobody has forgiven."""
+    findings: Sequence[Finding] = ()
+    """The details of those ``nightly`` risks that have some: a few for each rule."""
 
     def may_have(self, workload: str) -> bool:
         """Whether a killed workload that isn't in ``workloads`` may still be running here."""
@@ -364,7 +382,6 @@ def judge_workloads(
     if revisions:
         running = replace(running, workloads={**running.workloads, **revisions})
     judged = [_judge_workload(name, owners.by_workload.get(name), running, past) for name in names]
-    judged.sort(key=_rank_worst_first)
     # etcd and the control plane aren't services, so their failures are listed apart.
     control_plane: list[ControlPlaneFinding] = []
     for name in sorted(filter(is_of_control_plane, past.assessments)):
@@ -376,25 +393,21 @@ def judge_workloads(
     return replace(empty, timezone=running.zone, owners_complete=owners.is_complete).only(judged)
 
 
-def _summarize_kinds(judged: Sequence[Judgement]) -> Iterator[KindSummary]:
-    """Sum up each kind of failure that was tried. The kind that most services met comes first."""
-    by_column: dict[Column, list[Tally]] = {}
-    for judgement in judged:
-        for tally in judgement.by_action:
-            by_column.setdefault(tally.column, []).append(tally)
-    for column in sorted(by_column, key=lambda column: (-len(by_column[column]), column)):
+def summarize_kinds(tallies: Iterable[Tally], services: int) -> Iterator[KindSummary]:
+    """Sum up the tallies of so many services by kind of failure, the most tested kind first."""
+    by_column: dict[Column, Counter[FailureKindStatus]] = {}
+    for tally in tallies:
+        by_column.setdefault(tally.column, Counter())[tally.status] += 1
+    for column in sorted(by_column, key=lambda column: (-by_column[column].total(), column)):
         tested = by_column[column]
-        failed = sum(bool(tally.failed) for tally in tested)
-        unmeasured = sum(not tally.measured for tally in tested)
-        survived = len(tested) - failed - unmeasured
         yield KindSummary(
             action=column.action,
             without_drain=column.without_drain,
-            survived=survived,
-            failed=failed,
-            unmeasured=unmeasured,
-            untested=len(judged) - len(tested),
-            only_recovered=sum(tally.status is FailureKindStatus.RECOVERED for tally in tested),
+            survived=tested[FailureKindStatus.SURVIVED],
+            failed=tested[FailureKindStatus.FAILED],
+            unmeasured=tested[FailureKindStatus.UNMEASURED] + tested[FailureKindStatus.RECOVERED],
+            untested=services - tested.total(),
+            only_recovered=tested[FailureKindStatus.RECOVERED],
         )
 
 
@@ -455,6 +468,7 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _K
         fixed=progress.fixed,
         withdrawn=tuple(sorted(progress.withdrawn_kinds)),
         risks=len(risks),
+        risk_findings=tuple(it for it in running.findings if it.about == workload) if risks else (),
         unjudged=None if others else progress.unjudged,
         spared=_why_spared(profile, newest, has_failing_check=workload in running.failing_checks),
         status_changes=running.statuses.correct(workload, changes),
@@ -492,22 +506,23 @@ def _with_earlier_statuses(
     return *earlier, *changes
 
 
-def _rank_worst_first(judgement: Judgement) -> tuple[int, int, float, str]:
-    """The sort key: lost data, failed, weak, untested, and then those that survived least.
+def _rank_worst_first(judgement: Judgement) -> tuple[float | str, ...]:
+    """The sort key: by status, and then lost data, failures, risks and the fewest survivals.
 
     Ties go to the workload that was tested longest ago.
     """
-    survived = 0
-    if any(weakness.code == LOSES_DATA for weakness in judgement.weaknesses):
-        rank = -1
-    elif any(to_fix.has_failed for to_fix in judgement.to_fix):
-        rank = 0
-    elif judgement.weaknesses:
-        rank = 1
-    elif not judgement.kills:
-        rank = 2
-    else:
-        rank = 3
-        survived = max((tally.survived for tally in judgement.by_action), default=0)
-    last = judgement.last.timestamp() if judgement.last else 0.0
-    return rank, min(survived, _MANY_SURVIVALS), last, judgement.workload
+    # Thousands of workloads that never opted in must not push those that passed off a list.
+    is_left_out = judgement.needs_test and bool(judgement.spared and judgement.spared.is_intended)
+    has_loss = judgement.has_old_loss or any(fix.code == LOSES_DATA for fix in judgement.to_fix)
+    survived = max((tally.survived for tally in judgement.by_action), default=0)
+    return (
+        not judgement.is_service,
+        is_left_out,
+        _WORST_FIRST.index(judgement.status),
+        not has_loss,
+        not any(to_fix.has_failed for to_fix in judgement.to_fix),
+        not judgement.weaknesses,
+        min(survived, _MANY_SURVIVALS),
+        judgement.last.timestamp() if judgement.last else 0.0,
+        judgement.workload,
+    )

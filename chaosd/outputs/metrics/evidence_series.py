@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.progress import ServiceStatus
-from chaosd.evidence.fleet.report import Evidence
+from chaosd.evidence.fleet.report import Evidence, KindSummary, summarize_kinds
 from chaosd.evidence.fleet.tally import Tally
 from chaosd.evidence.fleet.weekly_kills import Week
 from chaosd.evidence.outcome import Outcome
@@ -45,8 +45,7 @@ _GAPS = Declared(
 )
 _WORKLOADS = Declared(
     "chaosd_workloads{status}",
-    "For your own queries: all workloads, each counted once. Unlike `chaosd_services`, it counts"
-    " witnesses, and treats a risk from the nightly scan as a weakness.",
+    "For your own queries: the counts of `chaosd_services`, with older names for three statuses.",
 )
 _UNNAMED = Declared(
     "chaosd_workloads_unnamed",
@@ -55,7 +54,7 @@ _UNNAMED = Declared(
 )
 _BY_FAILURE = Declared(
     "chaosd_failure_workloads{failure,outcome}",
-    "All workloads by their result for a kind of failure. One that failed once counts as failed.",
+    "All services by their result for a kind of failure. One that failed once counts as failed.",
 )
 _BY_DEAD_NODE = Declared(
     "chaosd_dead_node_workloads{failure,outcome}",
@@ -78,8 +77,7 @@ _TESTED_AT = Declared(
 )
 _UNTESTED = Declared(
     f"chaosd_workload_untested{{{_OWNED},opted_in}}",
-    "For your own queries: 1 for a workload for which no kill counts. It may have a weakness"
-    " from the nightly scan.",
+    "For your own queries: 1 for an untested service. It may have a risk from the nightly scan.",
 )
 _WEAKNESS = Declared(
     f"chaosd_workload_weakness{{{_OWNED},weakness,problem,fix}}",
@@ -124,6 +122,12 @@ DECLARED = (
     _WEEK_REQUESTS,
     _WEEK_FAILED,
 )
+_OLDER_NAMES = {
+    ServiceStatus.NEEDS_FIX: "weak",
+    ServiceStatus.PASSED: "survived",
+    ServiceStatus.UNJUDGED: "unmeasured",
+}
+"""The statuses that ``chaosd_workloads`` names differently, for the queries that people have."""
 _OPT_INS = {True: "true", None: "unknown", False: "false"}
 """The values of the label, in the order in which they are listed."""
 
@@ -164,33 +168,19 @@ def _may_name(judged: Judgement, has_opted_in: HasOptedIn) -> bool:
 
 
 def _add_totals(series: Series, evidence: Evidence) -> None:
-    sound = (judged for judged in evidence.workloads if not (judged.weaknesses or judged.survived))
-    recovered = sum(bool(it.kills) and it.status is ServiceStatus.RECOVERED for it in sound)
-    statuses = {
-        "weak": evidence.weak,
-        "survived": evidence.survived,
-        "recovered": recovered,
-        "unmeasured": evidence.recovered - evidence.survived - recovered,
-        "untested": evidence.untested,
-    }
-    for status, count in statuses.items():
-        series.set(_WORKLOADS, count, {"status": status})
-    of_all = [tally for judged in evidence.workloads for tally in _by_action(judged)]
-    _add_outcomes(series, _BY_FAILURE, of_all, evidence.services)
-    tallies = (tally for judged in evidence.workloads for tally in judged.by_action)
-    sudden = (tally for tally in tallies if tally.without_drain)
-    _add_outcomes(series, _BY_DEAD_NODE, sudden, evidence.services)
+    for status in ServiceStatus:
+        if status is not ServiceStatus.FORGOTTEN:
+            labels = {"status": _OLDER_NAMES.get(status, status)}
+            series.set(_WORKLOADS, evidence.overview.counts[status], labels)
+    merged = (tally for judged in evidence.counted for tally in _by_action(judged))
+    _add_outcomes(series, _BY_FAILURE, summarize_kinds(merged, evidence.services))
+    _add_outcomes(series, _BY_DEAD_NODE, (it for it in evidence.by_action if it.without_drain))
 
 
-def _add_outcomes(series: Series, gauge: Declared, tallies: Iterable[Tally], total: int) -> None:
-    """Count the workloads by their result for each kind of failure, the most tested first."""
-    by_action: dict[str, Counter[str]] = {}
-    for tally in tallies:
-        by_action.setdefault(tally.action, Counter())[tally.status] += 1
-    for action, counts in sorted(by_action.items(), key=lambda item: (-item[1].total(), item[0])):
-        counts["untested"] = total - counts.total()
-        for outcome in ("survived", "failed", "recovered", "unmeasured", "untested"):
-            series.set(gauge, counts[outcome], {"failure": action, "outcome": outcome})
+def _add_outcomes(series: Series, gauge: Declared, kinds: Iterable[KindSummary]) -> None:
+    for kind in kinds:
+        for outcome, count in kind.counts.items():
+            series.set(gauge, count, {"failure": kind.action, "outcome": outcome})
 
 
 def _by_action(judged: Judgement) -> Iterable[Tally]:
@@ -209,7 +199,7 @@ def _by_action(judged: Judgement) -> Iterable[Tally]:
                 unmeasured=tally.unmeasured + other.unmeasured,
                 only_recovered=tally.only_recovered + other.only_recovered,
             )
-    return merged.values()
+    return [replace(tally, without_drain=False) for tally in merged.values()]
 
 
 def _add_tested(series: Series, evidence: Evidence) -> None:
@@ -228,7 +218,7 @@ def _add_tested(series: Series, evidence: Evidence) -> None:
 
 
 def _add_untested(series: Series, named: Sequence[Judgement], has_opted_in: HasOptedIn) -> None:
-    untested = (judged for judged in named if not judged.kills)
+    untested = (judged for judged in named if judged.needs_test)
     rows = [(judged, has_opted_in(judged.workload)) for judged in untested]
     order = list(_OPT_INS)
     rows.sort(key=lambda row: order.index(row[1]))

@@ -116,7 +116,7 @@ def _list_notes(evidence: Evidence) -> Iterator[str | None]:
     yield from evidence.pace
     yield overview.risks_in_short
     yield evidence.not_tried
-    witnesses = sum(not judged.is_service for judged in evidence.workloads)
+    witnesses = len(evidence.workloads) - evidence.services
     if witnesses:  # the report's sentence names them
         yield f"Not counted, as test clients: {several(witnesses, 'workload')}."
     yield evidence.not_checked

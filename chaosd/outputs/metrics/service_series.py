@@ -12,7 +12,6 @@ from chaosd.evidence.fleet.causes import Cause, group_by_cause
 from chaosd.evidence.fleet.failure_kind_status import Column
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.obstacles import PHRASES
-from chaosd.evidence.fleet.progress import ServiceStatus
 from chaosd.evidence.fleet.report import COMMON_FAILURES
 from chaosd.outputs.metrics.declared import Declared
 from chaosd.outputs.metrics.rows import MAX_ROWS, WORKLOAD, Series, Table, as_label, owned_labels
@@ -29,19 +28,11 @@ _OWNER_CAUSES = Declared(
     " `chaosd_service_rank` lists.",
 )
 DECLARED = (_SERVICE_RANK, _OWNER_CAUSES)
-_WORST_FIRST = (
-    ServiceStatus.NEEDS_FIX,
-    ServiceStatus.CHANGED,
-    ServiceStatus.UNJUDGED,
-    ServiceStatus.UNTESTED,
-    ServiceStatus.RECOVERED,
-    ServiceStatus.PASSED,
-)
 
 
 def add_services(series: Series, workloads: Sequence[Judgement]) -> None:
-    """Add a row for each service, and count the causes by namespace and owner."""
-    services = sorted((each for each in workloads if each.is_service), key=_worst_first)
+    """Add a row for each service, in their order, and count the causes by namespace and owner."""
+    services = [each for each in workloads if each.is_service]
     series.count_rows(Table.SERVICES, len(services))
     counts = Counter[tuple[str, ...]]()
     for rank, service in enumerate(services[: MAX_ROWS[Table.SERVICES]], 1):
@@ -54,17 +45,6 @@ def add_services(series: Series, workloads: Sequence[Judgement]) -> None:
     series.count_rows(Table.OWNER_CAUSES, len(counts))
     for key, count in list(counts.items())[: MAX_ROWS[Table.OWNER_CAUSES]]:
         series.set(_OWNER_CAUSES, count, dict(zip(_OWNER_CAUSES.labels, key, strict=True)))
-
-
-def _worst_first(service: Judgement) -> tuple[bool, int]:
-    """Return a sort key that puts the worst services first.
-
-    Those that are untested on purpose come last: thousands of workloads that never opted in must
-    not push out those that passed.
-    """
-    is_left_out = service.spared is not None and service.spared.is_intended
-    is_untested = service.status is ServiceStatus.UNTESTED
-    return is_left_out and is_untested, _WORST_FIRST.index(service.status)
 
 
 def _service_labels(service: Judgement, causes: Sequence[Cause]) -> dict[str, str]:

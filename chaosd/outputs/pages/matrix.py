@@ -4,12 +4,14 @@ import math
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from enum import StrEnum
+from typing import Any
 from urllib.parse import urlencode
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.fleet.failure_kind_status import Column
+from chaosd.evidence.fleet.groups import find_group
 from chaosd.evidence.fleet.judged_workload import NO_OWNER, Judgement
 from chaosd.evidence.fleet.report import COMMON_FAILURES, Evidence
 from chaosd.outputs.pages.trend import Trend, plot_weeks
@@ -20,20 +22,27 @@ _MAX_WITH_FIXES = 10
 
 
 class Rows(StrEnum):
-    """Which of the selected workloads get a row."""
+    """Which of the selected services get a row: all, or those with one status."""
 
     ALL = "all"
-    WEAK = "weak"
-    TESTED = "tested"
+    NEEDS_FIX = "needsFix"
+    CHANGED = "changed"
+    PASSED = "passed"
+    RECOVERED = "recovered"
+    UNJUDGED = "unjudged"
     UNTESTED = "untested"
+    TESTED = "tested"
+    """All but the untested ones."""
+    WEAK = "weak"
+    """The same as ``NEEDS_FIX``, as in the report's JSON."""
 
     def has(self, judgement: Judgement) -> bool:
         """Whether a workload is among them."""
-        if self is Rows.WEAK:
-            return bool(judgement.weaknesses)
-        if self is Rows.UNTESTED:
-            return judgement.needs_test
-        return self is Rows.ALL or bool(judgement.kills)
+        if self is Rows.ALL or not judgement.is_service:
+            return self is Rows.ALL
+        if self is Rows.TESTED:
+            return not judgement.needs_test
+        return judgement.status.value == (Rows.NEEDS_FIX if self is Rows.WEAK else self)
 
 
 class Selection(Struct, frozen=True):
@@ -44,17 +53,22 @@ class Selection(Struct, frozen=True):
     show: Rows = Rows.ALL
     page: int = 1
     group: str | None = None
-    """A cause or an obstacle of the overview."""
+    """The name of another count, such as a cause: see ``evidence.fleet.groups``."""
 
     @property
-    def address(self) -> str:
-        """The relative address of this selection, without the defaults."""
+    def is_narrowed(self) -> bool:
+        """Whether only the services behind one count get a row."""
+        return bool(self.group) or self.show is not Rows.ALL
+
+    def address(self, **changes: Any) -> str:
+        """The relative address of this selection's first page, with some fields changed."""
+        selection = replace(self, **{"page": 1} | changes)
         parameters = {
-            "owner": self.owner,
-            "target": self.target,
-            "show": None if self.show is Rows.ALL else self.show,
-            "group": self.group,
-            "page": None if self.page == 1 else self.page,
+            "owner": selection.owner,
+            "target": selection.target,
+            "show": None if selection.show == Rows.ALL else selection.show,
+            "group": selection.group,
+            "page": None if selection.page == 1 else selection.page,
         }
         query = urlencode({name: value for name, value in parameters.items() if value}, safe="/")
         return f"workloads?{query}" if query else "workloads"
@@ -72,8 +86,9 @@ class Matrix(Struct, frozen=True):
     """One page of the matrix.
 
     ``evidence`` is about all workloads of the selected owner. ``matching`` are those of them that
-    are to be shown, and ``rows`` those on this page. ``owners`` are the largest ones,
-    ``owners_left_out`` counts the others, and ``unowned`` the workloads that name none.
+    are to be shown, and ``rows`` those on this page. ``owners`` are the largest ones, each
+    with the rows that choosing it gives. ``owners_left_out`` counts the others, and ``unowned``
+    the rows that name none.
     """
 
     selection: Selection
@@ -83,7 +98,6 @@ class Matrix(Struct, frozen=True):
     owners: tuple[OwnerChoice, ...]
     owners_left_out: int
     unowned: int
-    not_counted: str | None
     group_title: str | None
 
     @property
@@ -92,9 +106,7 @@ class Matrix(Struct, frozen=True):
 
         Whoever narrows the rows or turns the page has already seen it.
         """
-        selection = self.selection
-        is_narrowed = selection.group or selection.show is not Rows.ALL or self.page > 1
-        return self.evidence.services > 1 and not is_narrowed
+        return self.evidence.services > 1 and not self.selection.is_narrowed and self.page == 1
 
     @property
     def lists_fixes(self) -> bool:
@@ -125,74 +137,54 @@ class Matrix(Struct, frozen=True):
         """The workloads on this page, worst first."""
         return self.matching[self.skipped : self.skipped + ROWS_PER_PAGE]
 
-    def address_of_page(self, page: int) -> str:
-        """The address of another page of the same selection."""
-        return replace(self.selection, page=page).address
-
-    def address_of_group(self, group: str) -> str:
-        """The address of those selected workloads that have one cause or obstacle."""
-        return replace(self.selection, group=group, page=1).address
-
-    def address_of_owner(self, judgement: Judgement) -> str:
-        """The address of all workloads with the same owner."""
-        return Selection(owner=judgement.owner_as_typed).address
-
 
 def lay_out(evidence: Evidence, selection: Selection) -> Matrix:
     """Select and arrange what the page shows."""
     owned = evidence.of_owner(selection.owner) if selection.owner else evidence
-    not_counted = owned.not_counted
-    owned = owned.without_witnesses()
-    evidence = evidence.without_witnesses()
-    owners = _owner_choices(evidence.workloads, selection.owner)
-    matching = [entry for entry in owned.workloads if selection.show.has(entry)]
-    group_title = None
+    # Whoever asks about witnesses alone gets them.
+    everybody = evidence.counted or list(evidence.workloads)
+    group_title, members = None, everybody
     if selection.group:
-        group_title, names = owned.overview.members(selection.group) or (None, ())
-        members = set(names)
-        matching = [entry for entry in matching if entry.workload in members]
+        members = find_group(evidence, selection.group)[1]
+        group_title = find_group(owned, selection.group)[0]  # it may have the owner's count
+    shown = [entry for entry in members if selection.show.has(entry)]
+    owners = _owner_choices(everybody, shown, selection.owner)
     return Matrix(
         selection=selection,
         evidence=owned,
         columns=_columns(owned.workloads),
-        matching=matching,
+        matching=[entry for entry in shown if not selection.owner or entry.is_of(selection.owner)],
         owners=tuple(sorted(owners[:MAX_OWNERS_OFFERED], key=lambda choice: choice.name)),
         owners_left_out=len(owners[MAX_OWNERS_OFFERED:]),
-        unowned=sum(entry.owner_as_typed == NO_OWNER for entry in evidence.workloads),
-        not_counted=not_counted,
+        unowned=sum(entry.is_of(NO_OWNER) for entry in shown),
         group_title=group_title,
     )
 
 
-def _owner_choices(judgements: Iterable[Judgement], selected: str | None) -> list[OwnerChoice]:
-    """List the owners that a reader can filter by.
+def select_evidence(evidence: Evidence, selection: Selection) -> Evidence:
+    """Return what all pages of a selection show, for JSON: its counts, and its rows."""
+    if selection.is_narrowed:
+        matrix = lay_out(evidence, selection)
+        return replace(matrix.evidence, workloads=tuple(matrix.matching))
+    return evidence.of_owner(selection.owner) if selection.owner else evidence
+
+
+def _owner_choices(
+    everybody: Sequence[Judgement], shown: Iterable[Judgement], selected: str | None
+) -> list[OwnerChoice]:
+    """List the owners that a reader can filter by, and count their workloads among the ``shown``.
 
     The selected owner comes first, even if it has no workload, and then the others, largest first.
     """
-    labelled = Counter[str]()
-    namespaces = Counter[str]()
-    for judgement in judgements:
-        if judgement.owner:
-            labelled[judgement.owner_as_typed] += 1
-        else:
-            namespaces[judgement.owner_or_namespace] += 1
-    names = {*labelled, *namespaces, selected or NO_OWNER} - {NO_OWNER}
+    labelled = {entry.owner_as_typed for entry in everybody if entry.owner}
+    namespaces = {entry.owner_or_namespace for entry in everybody if not entry.owner}
+    rows = Counter(it.owner_as_typed if it.owner else it.owner_or_namespace for it in shown)
     choices = (
-        OwnerChoice(
-            name=name,
-            workloads=labelled[name] + namespaces[name],
-            is_namespace=name in namespaces and name not in labelled,
-        )
-        for name in names
+        OwnerChoice(name, rows[name], is_namespace=name in namespaces and name not in labelled)
+        for name in {*labelled, *namespaces, selected or NO_OWNER} - {NO_OWNER}
     )
     return sorted(
-        choices,
-        key=lambda choice: (
-            choice.name != selected,
-            choice.is_namespace,
-            -choice.workloads,
-            choice.name,
-        ),
+        choices, key=lambda it: (it.name != selected, it.is_namespace, -it.workloads, it.name)
     )
 
 

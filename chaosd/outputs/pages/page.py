@@ -16,6 +16,7 @@ from chaosd.duration import render
 from chaosd.reasons import Reason
 from chaosd.refusals import describe_counts, describe_refusal, find_step
 from chaosd.text import MAX_LINES, one_line, several, table_lines, wrap
+lazy from chaosd.api_client.manifest_text import format_manifest
 lazy from chaosd.evidence.fixes.fix_list import name_problem
 lazy from chaosd.evidence.fixes.patch_command import command_for_change, command_for_fix
 lazy from chaosd.evidence.fleet.failure_kind_status import Column
@@ -229,5 +230,6 @@ def _environment(*, for_browsers: bool) -> Environment:
         "tone": _on_use(lambda: tone),
         "words": words,
         "worst": worst,
+        "yaml": _on_use(lambda: format_manifest),
     }
     return environment

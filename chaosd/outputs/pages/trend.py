@@ -6,19 +6,9 @@ from datetime import date
 
 from msgspec import Struct
 
-from chaosd.evidence.fleet.overview import Counts, WeekCounts
+from chaosd.evidence.fleet.overview import PREDICATES, Counts, WeekCounts
 from chaosd.evidence.fleet.progress import ServiceStatus
 
-_NAMES = {
-    ServiceStatus.NEEDS_FIX: "need a fix",
-    ServiceStatus.CHANGED: "await a retest",
-    ServiceStatus.PASSED: "passed",
-    ServiceStatus.RECOVERED: "recovered",
-    ServiceStatus.UNJUDGED: "no clear result",
-    ServiceStatus.UNTESTED: "untested",
-    ServiceStatus.FORGOTTEN: "no longer known",
-}
-"""From the bottom of a bar to its top."""
 _MIN_SLOTS = 8
 """So that the first weeks don't get huge bars."""
 _BAR_SHARE = 0.8
@@ -71,14 +61,14 @@ def plot_weeks(weeks: Sequence[WeekCounts]) -> Trend | None:
     )
     values = range(0, most + 1, _tick_step(most))
     ticks = tuple((round(100 - 100 * value / most, 2), value) for value in values)
-    used = {segment.status for bar in bars for segment in bar.segments}
-    return Trend(bars, ticks, {status: name for status, name in _NAMES.items() if status in used})
+    used = [status for status in ServiceStatus if any(week.counts[status] for week in weeks)]
+    return Trend(bars, ticks, {status: PREDICATES[status][1] for status in used})
 
 
 def _stack(counts: Counts, most: int) -> tuple[Segment, ...]:
     segments = []
     top = 100.0
-    for status in _NAMES:
+    for status in ServiceStatus:  # from the bottom of the bar to its top
         if height := 100 * counts[status] / most:
             top -= height
             segments.append(Segment(status, round(top, 2), round(height, 2)))

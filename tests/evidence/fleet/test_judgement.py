@@ -213,9 +213,9 @@ def test_worst_first_and_each_counted_once() -> None:
     sums = {long_ago: Sum(1, 1, 0, 9, 9, 0, 1)}
     running = Running(run, ("Deployment",), sums, {result: (DROPS,)})
     evidence = judge_workloads(running, kills, NOW)
-    order = [*names[:-1], "cart", "many"]
+    order = ["down", "failed", "unmeasured", "found", "never", "long-ago", "some", "cart", "many"]
     assert [workload.workload.rpartition("/")[2] for workload in evidence.workloads] == order
-    assert (evidence.survived, evidence.recovered, evidence.weak) == (3, 4, 3)
+    assert (evidence.survived, evidence.recovered, evidence.weak) == (3, 0, 2)
     assert evidence.overview.with_risks == 1
     assert evidence.in_short == (
         "9 services: 2 need a fix, 3 passed, 1 has no clear result, 3 are untested."

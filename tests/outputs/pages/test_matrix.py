@@ -161,7 +161,7 @@ OWNERS = {WEB: "front", API: None, "db/StatefulSet/pg": "shop", "db/Deployment/u
     [
         ("front", [WEB]),
         (NO_OWNER, [API]),
-        ("shop", [API, "db/StatefulSet/pg"]),
+        ("shop", ["db/StatefulSet/pg", API]),
         ("a b", ["db/Deployment/ui"]),
         ("db", []),
     ],
@@ -180,9 +180,11 @@ def test_rows_can_be_chosen_by_their_evidence() -> None:
     running = Running(dict.fromkeys((WEB, API, idle), NEW))
     evidence = judge_workloads(running, [checked(1, DOWN), checked(2, KEPT, API)], NOW)
     rows = {show: lay_out(evidence, Selection(show=show)).rows for show in Rows}
-    assert {show: [row.workload for row in rows[show]] for show in Rows} == {
+    assert {show: [row.workload for row in rows[show]] for show in Rows if rows[show]} == {
         Rows.ALL: [WEB, idle, API],
+        Rows.NEEDS_FIX: [WEB],
         Rows.WEAK: [WEB],
+        Rows.PASSED: [API],
         Rows.TESTED: [WEB, API],
         Rows.UNTESTED: [idle],
     }

@@ -156,15 +156,6 @@ def test_the_bars_are_stacked_to_scale():
     assert "Week of Dec 7. 58 services: 58 are untested." in view(FLEET).words
 
 
-def test_the_page_shows_the_pods_part_of_a_patch_with_a_line_for_each_key():
-    cause = FLEET.overview.causes[1]
-    assert (
-        yaml.safe_load(cause.pod_patch) == yaml.safe_load(cause.patch)["spec"]["template"]["spec"]
-    )
-    assert cause.pod_patch.startswith("terminationGracePeriodSeconds: 40\ncontainers:\n  - name")
-    assert cause.pod_patch in view(FLEET).texts["pre"]
-
-
 def test_with_labels_alone_failures_come_first_and_then_one_step_toward_passes():
     health = replace(KEPT, method=Method.PROBE_PATH)
     fleet = fleet_of(*of_chart("weak", 2, SLOW, check=health), *of_chart("base", 5, check=health))
