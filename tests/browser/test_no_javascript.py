@@ -6,7 +6,8 @@ from tests.browser.visit import VIEWS, Visitor, still
 
 _SENT = """
   text => new DOMParser().parseFromString(text, "text/html").getElementById("main").innerHTML
-    === document.getElementById("main").innerHTML
+    // The calendar's script only takes days out of the order of the Tab key.
+    === document.getElementById("main").innerHTML.replaceAll('tabindex="-1"', 'tabindex="0"')
 """
 
 

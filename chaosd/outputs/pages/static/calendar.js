@@ -23,5 +23,4 @@
       next.focus();
     });
   }
-  document.getElementById("keys").hidden = false;
 })();
