@@ -51,6 +51,7 @@ from chaosd.kill.context import Context
 from chaosd.kill.forecast import Forecast, quick_forecast
 from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.outputs.pages.agenda import Agenda, PolicyAgenda
+from chaosd.outputs.pages.matrix import Selection, select_evidence
 from chaosd.outputs.pages.story import Story, story_of_intent, story_of_kill
 from chaosd.outputs.status import KillView, PolicyNow, Status, current_status, kills
 from chaosd.risks.evidence import read_evidence
@@ -325,7 +326,7 @@ class Api:
         configuration = self._context.loaded.configuration
         with self._exclusive_connection() as connection:
             place = Names(connection, configuration, ledger).place_of_workloads(query.target)
-            return read_evidence(
+            evidence = read_evidence(
                 connection.api,
                 connection.namespace,
                 connection.history,
@@ -334,6 +335,7 @@ class Api:
                 place,
                 _QUESTION_TIMEOUT,
             )
+        return select_evidence(evidence, Selection(query.owner, show=query.show, group=query.group))
 
     @contextmanager
     def as_one_question(self) -> Iterator[Api]:

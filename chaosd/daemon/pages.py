@@ -28,6 +28,7 @@ from chaosd.daemon.queries import (
     KillQuery,
     KillsQuery,
     PlanQuery,
+    RisksQuery,
     read_query,
     unknown_policy,
 )
@@ -49,7 +50,6 @@ from chaosd.outputs.pages.recent import describe_recent, recently_killed
 from chaosd.outputs.pages.sequel import Sequel
 from chaosd.outputs.pages.story import Story
 from chaosd.outputs.status import current_status
-from chaosd.risks.scan import format_remedy
 from chaosd.text import as_sentence
 
 # Most daemons serve no page.
@@ -132,10 +132,9 @@ class Pages:
                 return self._api.follow_up(story)
         return {}
 
-    def _risks(self, _: Request) -> Response:
-        return self._render(
-            "risks.html", "./", {"risks": self._api.risks(), "remedy": format_remedy}
-        )
+    def _risks(self, request: Request) -> Response:
+        query = read_query(RisksQuery, request.query_params)
+        return self._render("risks.html", "./", {"risks": self._api.risks(), "query": query})
 
     def _workloads(self, request: Request) -> Response:
         fields = self._workloads_page.fields(request.query_params)

@@ -17,6 +17,7 @@ from chaosd.config.model import Configuration
 from chaosd.history.answer import DEFAULT_LIMIT
 from chaosd.kill.forecast import MAX_FORECAST_DAYS, MAX_FORECAST_KILLS
 from chaosd.ledger.ledger import Result
+from chaosd.outputs.pages.matrix import Rows
 
 MAX_TARGET = 600
 MAX_LIMIT = 1000
@@ -61,6 +62,9 @@ _Place = Annotated[
     ),
 ]
 _Token = Annotated[str, Meta(max_length=100, description="the `continue` of the last answer")]
+_Owner = Annotated[str, Meta(max_length=253, description="an owner, or - for no owner")]
+_Group = Annotated[str, Meta(max_length=253, description="the code of a cause or an obstacle")]
+_Rows = Annotated[Rows, Meta(description=f"one of {', '.join(Rows)}")]
 TARGET_EXPECTED = (
     "namespace/Kind/name, namespace/pod-name, Node/NAME or Etcd/NAME, in"
     f" {MAX_TARGET} characters at most"
@@ -141,9 +145,19 @@ class HistoryQuery(Struct, frozen=True):
 
 
 class WorkloadsQuery(Struct, frozen=True):
-    """Which workloads to report on."""
+    """Which workloads to report on. ``show`` and ``group`` narrow the list, but not the counts."""
 
     target: _Place = ""
+    owner: _Owner | None = None
+    show: _Rows = Rows.ALL
+    group: _Group | None = None
+
+
+class RisksQuery(Struct, frozen=True):
+    """Which findings to show."""
+
+    rule: Annotated[str, Meta(max_length=63, description="the code of a rule")] = ""
+    target: Annotated[str, Meta(max_length=MAX_TARGET, description="a name or an owner")] = ""
 
 
 class CalendarQuery(Struct, frozen=True):
