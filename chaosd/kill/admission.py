@@ -74,6 +74,12 @@ def admit(
     )
 
 
+def stop_reasons(conditions: Conditions, configuration: Configuration, policy: Policy) -> Reasons:
+    """Return the halts, pauses and windows by which a policy isn't meant to kill now."""
+    halts = _halt_reasons(conditions, configuration, policy.name)
+    return (*halts, *window_reasons(policy, conditions.now))
+
+
 def next_step_reasons(
     conditions: Conditions, configuration: Configuration, intent: Intent
 ) -> Reasons:

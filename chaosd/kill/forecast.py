@@ -2,9 +2,11 @@
 
 import dataclasses
 import heapq
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
-from itertools import islice
+from itertools import groupby, islice
+from math import inf
 
 from msgspec import Struct, field
 
@@ -15,7 +17,9 @@ from chaosd.kill.admission import MAX_LATE, Conditions, admit
 from chaosd.kill.cooldown import gap_reasons
 from chaosd.kill.limits import Reservations
 from chaosd.ledger.ledger import LastKill, Ledger, workload_hash
-from chaosd.schedule.times import EVERY_WORKLOAD, MeanTime, Rate, Slot, slots
+from chaosd.ledger.turns import NO_TURN, Turns, take_turn
+from chaosd.schedule.times import EVERY_WORKLOAD, Cron, MeanTime, Rate, Slot, slots
+from chaosd.text import listed
 from chaosd.victims.take_limits import never_fits
 from chaosd.victims.target import Scope
 
@@ -50,7 +54,8 @@ class PlannedKill(Struct, frozen=True, rename="camel"):
 class Forecast(Struct, frozen=True, rename="camel"):
     """The kills in (now, until], assuming that each succeeds and recovers at once.
 
-    Limits, gaps and cooldowns count. Open intents, and halts by command or annotation, do not.
+    Limits, gaps and cooldowns count, and so do the kills that begin at the same moment. Open
+    intents, and halts by command or annotation, do not.
     """
 
     now: datetime
@@ -74,9 +79,9 @@ def describe_failure(policy: Policy) -> str | None:
     return f"{policy.action}{whom}" if policy.has_role else None
 
 
-def slot_order(slot: Slot) -> tuple[datetime, str, str]:
-    """The sort key of slots: by time, then by policy and workload."""
-    return slot.at, slot.policy, slot.workload
+def slot_order(slot: Slot, turns: Turns = frozendict()) -> tuple[datetime, int, str, str]:
+    """The sort key of slots: by time, and then the policy with the oldest last kill first."""
+    return slot.at, turns.get(slot.policy, NO_TURN).number, slot.policy, slot.workload
 
 
 def policy_slots(
@@ -147,6 +152,33 @@ def quick_forecast(
     return Forecast(now, until, kills[:limit], len(kills) > limit, unknown)
 
 
+def turn_warnings(configuration: Configuration, now: datetime) -> Iterator[str]:
+    """Yield a warning for policies that are due together, if the limits don't allow them all."""
+    # Other schedules depend on the policy's name, and coincide only by chance.
+    crons = tuple(it for it in configuration.policies if isinstance(it.schedule, Cron))
+    until = now + timedelta(days=MAX_FORECAST_DAYS)
+    planned = policy_slots(dataclasses.replace(configuration, policies=crons), "", {}, now, until)
+    warned: set[str] = set()
+    for _, group in groupby(islice(planned, MAX_FORECAST_SLOTS), lambda slot: slot.at):
+        together = {slot.policy: slot for slot in group}
+        if len(together) == 1 or warned.issuperset(together):
+            continue
+        kills = _kills(together.values(), configuration, {}, Ledger(), {})
+        if 0 < (allowed := len({kill.policy for kill in kills})) < len(together):
+            warned.update(together)
+            yield (
+                f"{listed(list(together))} are due at the same time, and the limits allow {allowed}"
+                " of them, so they take turns. To run each every time, give them different times"
+            )
+
+
+def _count_as_concurrent(policy: Policy, pods: int | None) -> int:
+    """How much of ``limits.concurrent`` a kill uses. A dry run ends at once."""
+    if policy.dry_run:
+        return 0
+    return (pods or policy.fewest_pods) if policy.take else 1
+
+
 def _kills(
     planned: Iterable[Slot],
     configuration: Configuration,
@@ -159,11 +191,18 @@ def _kills(
     # Changed in place: a new ledger for each kill would make long forecasts quadratic.
     real = dict(ledger.last_kills)
     dry = dict(ledger.last_dry_kills)
+    turns = dict(ledger.turns)
+    begun = Counter[datetime]()
     simulated = Ledger(last_kills=real, last_dry_kills=dry, resumed=ledger.resumed)
     by_workload = {
         (name, rate.workload): rate for name, policy_rates in rates.items() for rate in policy_rates
     }
-    for slot in planned:
+    in_turn = (
+        slot
+        for _, together in groupby(planned, lambda slot: slot.at)
+        for slot in sorted(together, key=lambda slot: slot_order(slot, turns))
+    )
+    for slot in in_turn:
         policy = configuration.policy(slot.policy)
         if policy is None:
             continue
@@ -181,6 +220,10 @@ def _kills(
                 or reservations.free_at(configuration.limits, policy, at, pods) > at
             ):
                 break
+            # A kill can't recover before the next attempt of the same moment.
+            in_progress = _count_as_concurrent(policy, pods)
+            if in_progress and begun[at] + in_progress > (configuration.limits.concurrent or inf):
+                break
             action_id = slot.action_id(ordinal)
             conditions = Conditions(at, simulated)
             reasons = admit(conditions, configuration, policy, action_id, slot.at)
@@ -190,6 +233,8 @@ def _kills(
             if reasons:
                 continue
             reservations.add(policy, at, pods)
+            begun[at] += in_progress
+            turns = take_turn(turns, policy.name)
             if is_named:
                 last_kills = dry if policy.dry_run else real
                 last_kills[workload_hash(slot.workload)] = LastKill(int(at.timestamp()), 0)

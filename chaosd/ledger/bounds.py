@@ -62,6 +62,7 @@ def bound_ledger(ledger: Ledger, known: Ledger | None = None) -> Ledger:
         broken=_clip_all(_by_valid_key(ledger.broken, "")),
         failing_checks=_clip_all(_by_valid_key(ledger.failing_checks, "")),
         history_failure=_clip_all(ledger.history_failure),
+        turns=_clip_all(ledger.turns),
     )
 
 

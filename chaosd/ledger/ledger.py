@@ -22,6 +22,7 @@ from chaosd.ledger.failing_checks import FailingCheck
 from chaosd.ledger.node_pods import NodePods
 from chaosd.ledger.refusing_hosts import HostRefusal
 from chaosd.ledger.shown import Shown
+from chaosd.ledger.turns import Turn
 from chaosd.ledger.witnessed import Baseline, Loss, LostCount
 from chaosd.reasons import Reason
 from chaosd.text import OpenEnum, local
@@ -736,6 +737,8 @@ class Ledger(Struct, frozen=True, rename="camel"):
     history_failure: HistoryFailure | None = None
     """Set while the history can't be written. The ledger may then have the only record of a failed
     kill, so it keeps its outcomes whole."""
+    turns: dict[str, Turn] = field(default_factory=dict)
+    """Each policy's last turn, last kill and misses, by its name."""
     packed_outcomes: str = ""
     """Only in the stored text of a large ledger: see :mod:`chaosd.ledger.packing`."""
 

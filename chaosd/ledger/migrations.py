@@ -8,8 +8,10 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from chaosd.ledger.ledger import CAUSE_UNKNOWN, VERSION, Verdict
+from chaosd.ledger.ledger import CAUSE_UNKNOWN, VERSION, Ledger, Result, Verdict
+from chaosd.ledger.turns import Turn, take_turn, with_kill
 
 type Json = Mapping[str, Any]
 
@@ -38,6 +40,16 @@ def _with_cause(intent: Json) -> Json:
     if intent.get("closedAt"):  # what was seen last is how it healed
         return {**intent, "cause": CAUSE_UNKNOWN, "seen": CAUSE_UNKNOWN}
     return {**intent, "cause": intent.get("seen", "")}
+
+
+def with_turns(ledger: Ledger) -> Ledger:
+    """Derive the ``turns``, which earlier releases don't store, from the kills of the last day."""
+    turns: dict[str, Turn] = {}
+    for intent in sorted(ledger.all_intents(), key=lambda intent: intent.reserved_at):
+        turns = take_turn(turns, intent.policy)
+        if intent.result is Result.KILLED and intent.settled_at:
+            turns = with_kill(turns, intent.policy, intent.settled_at)
+    return replace(ledger, turns=turns)
 
 
 class Migrations(Struct, frozen=True):

@@ -98,6 +98,7 @@ from chaosd.ledger.ledger import (
     workload_hash,
 )
 from chaosd.ledger.shown import Shown
+from chaosd.ledger.turns import take_turn, with_kill, with_miss
 from chaosd.ledger.unrecovered import all_stuck
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot, intent_id
@@ -183,6 +184,7 @@ def reserve(ledger: Ledger, intent: Intent) -> Ledger | Refusal:
     if intent.placebo:
         runs = {**ledger.placebos.open, intent.id: intent}
         return replace(ledger, placebos=replace(ledger.placebos, open=runs))
+    ledger = replace(ledger, turns=take_turn(ledger.turns, intent.policy))
     if not intent.dry_run:
         if intent.workload in ledger.failing_checks:  # the policy kills it after all
             left = without_failure(ledger.failing_checks, intent.workload, intent.policy)
@@ -314,7 +316,8 @@ def finish_steps(ledger: Ledger, intent_id: str, now: datetime, why: str = "") -
         ended = replace(intent, result=Result.KILLED, detail=detail, settled_at=now, hold=hold)
         at = LastKill(_unix_seconds(last.settled_at or now))
         kills = ledger.last_kills | {workload_hash(name): at for name in intent.struck}
-        return replace(put_intent(ledger, ended), last_kills=kills)
+        turns = with_kill(ledger.turns, intent.policy, now)
+        return replace(put_intent(ledger, ended), last_kills=kills, turns=turns)
     if StepState.UNCLEAR in states:
         unclear = replace(intent, result=Result.UNCLEAR, detail=detail, settled_at=now, hold=0.0)
         return put_intent(ledger, unclear)
@@ -500,6 +503,9 @@ def close_intent(ledger: Ledger, intent: Intent, now: datetime) -> Ledger:
         chosen={},
         node_pods=intent.node_pods and replace(intent.node_pods.without_notes(), awaited=()),
     )
+    if intent.result in (Result.REFUSED, Result.FAILED) and not is_requested(intent.action_id):
+        turns = with_miss(ledger.turns, intent.policy, intent.reserved_at, str(intent.result))
+        ledger = replace(ledger, turns=turns)
     still_open = {key: other for key, other in ledger.intents.items() if key != intent.id}
     return replace(ledger, intents=still_open, outcomes={**ledger.outcomes, intent.id: closed})
 
@@ -624,6 +630,11 @@ def action_id(request: Request) -> str:
     """The action id of the one attempt for a request."""
     slot = Slot(request.policy, request.workload or EVERY_WORKLOAD, request.at)
     return f"{slot.action_id(0)}.{request.id}"
+
+
+def is_requested(attempt_id: str) -> bool:
+    """Whether an action id is that of a person's request, and not of a scheduled time."""
+    return "." in attempt_id.rpartition("#")[2]
 
 
 def answer_request(ledger: Ledger, request_id: str, result: str, reasons: Reasons) -> Ledger:

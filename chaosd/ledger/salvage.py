@@ -32,6 +32,7 @@ from chaosd.ledger.ledger import (
 )
 from chaosd.ledger.migrations import MIGRATIONS, Migrations
 from chaosd.ledger.packing import MAX_UNPACKED_BYTES
+from chaosd.ledger.turns import Turn
 from chaosd.ledger.witnessed import Loss, LostCount
 
 # Quotes inside strings are escaped, so nothing that somebody wrote into a reason matches these.
@@ -86,6 +87,7 @@ def salvage(text: str, migrations: Migrations = MIGRATIONS) -> Salvage:
         unblamed_losses=reader.read_section("unblamedLosses", dict[str, Loss]) or {},
         lost_counts=reader.read_section("lostCounts", dict[str, LostCount]) or {},
         broken=reader.read_section("broken", dict[str, BrokenPod]) or {},
+        turns=reader.read_section("turns", dict[str, Turn]) or {},
     )
     forgiven = reader.read_section("forgiven", dict[str, int]) or {}
     with suppress(ValueError):
@@ -127,6 +129,7 @@ def merge(ledger: Ledger, earlier: Ledger) -> Ledger:
         forgiven=earlier.forgiven | ledger.forgiven,
         withdrawn=earlier.withdrawn | ledger.withdrawn,
         days=earlier.days | ledger.days,
+        turns=earlier.turns | ledger.turns,
         losses=earlier.losses | ledger.losses,
         unblamed_losses=earlier.unblamed_losses | ledger.unblamed_losses,
         lost_counts=earlier.lost_counts | ledger.lost_counts,

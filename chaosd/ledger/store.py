@@ -12,7 +12,7 @@ from chaosd.calls import Conflict, ServerFault, Unanswered
 from chaosd.ledger.abridge import abridge, ever_shorter, with_short_texts
 from chaosd.ledger.bounds import bound_ledger
 from chaosd.ledger.ledger import VERSION, Halt, Ledger
-from chaosd.ledger.migrations import MIGRATIONS, Migrations
+from chaosd.ledger.migrations import MIGRATIONS, Migrations, with_turns
 from chaosd.ledger.packing import pack, to_json, unpack
 from chaosd.ledger.rules import Change, Refusal
 from chaosd.ledger.salvage import open_intents
@@ -368,6 +368,7 @@ def _parse(text: str, migrations: Migrations) -> Ledger:
         raw = unpack(sections)
         if version < migrations.format:
             raw = msgspec.json.encode(migrations.migrate(msgspec.json.decode(raw)))
-        return _LEDGERS.decode(raw)
+        ledger = _LEDGERS.decode(raw)
+        return ledger if "turns" in sections else with_turns(ledger)
     except RecursionError:
         raise ValueError("it is nested too deeply") from None

@@ -19,9 +19,13 @@ from chaosd.text import local, several
 
 ALERTS = "alerts"
 """The name of the ready-made probe for firing alerts."""
-TENANTS_ALERTS = ("ChaosdNotRecovered", "ChaosdDataLost", "ChaosdKillFailed")
+TENANTS_ALERTS = (
+    *("ChaosdNotRecovered", "ChaosdDataLost", "ChaosdKillFailed"),
+    *("ChaosdSilent", "ChaosdNoCandidates", "ChaosdBudgetAlwaysRefuses"),
+)
 """Any tenant can cause these alerts, so they stop no kills. chaosd counts unrecovered workloads
-itself (`limits.unrecovered`), and spares those that lost data or failed (`spareFailed`)."""
+itself (`limits.unrecovered`), and spares those that lost data or failed (`spareFailed`). The
+last three end only with a kill, so they would stop kills for ever."""
 NOT_OF_A_TENANT = f'alertname!~"{"|".join(TENANTS_ALERTS)}"'
 FRESH = timedelta(seconds=30)
 """An older answer counts as unknown."""

@@ -8,6 +8,7 @@ from contextlib import ExitStack
 from datetime import datetime
 
 from chaosd.kill.context import Context
+from chaosd.kill.silence import SilenceWatch
 from chaosd.kill.state import NOT_READ
 from chaosd.review.archive import Archive
 from chaosd.review.publisher import EventPublisher
@@ -24,6 +25,7 @@ class FollowUp:
         self._context = context
         self._publisher = EventPublisher(context)
         self._archive = Archive(context)
+        self._silence = SilenceWatch(context)
 
     def step(self) -> datetime:
         """Do each job once. Returns when to run again at the latest."""
@@ -35,6 +37,7 @@ class FollowUp:
         with ExitStack() as jobs:
             jobs.callback(context.report.observed, context)
             if current and context.leading:
+                jobs.callback(self._silence.record_misses, current)
                 jobs.callback(self._archive.copy_and_prune, current)
                 jobs.callback(note_lost_samples, context, current.ledger)
             if current:  # also without the Lease, for results from just before it was lost

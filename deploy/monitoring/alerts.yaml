@@ -11,17 +11,36 @@
 groups:
   - name: chaosd
     rules:
-      # A policy's expected kills per second. It is 0 while the window is closed, in a dry run, and
-      # while paused or halted.
-      - record: policy:chaosd_expected_kills:rate
+      # Since when each policy that is meant to kill now has been silent, and why. chaosd decides that
+      # from its ledger. While it restarts, the rule repeats its own last result, for 10 minutes at most.
+      # A missing permission may keep chaosd from writing the ledger. So the second part is for a leader
+      # that can't run at all, which needs no missed kill, only 15 minutes.
+      - record: policy:chaosd_silent_since_timestamp_seconds:active
         expr: |
-          max by (cluster, namespace, job, policy) (chaosd_window_open)
-            * (1 - max by (cluster, namespace, job, policy) (chaosd_dry_run))
-            * (1 - max by (cluster, namespace, job, policy) (chaosd_paused))
-            * on (cluster, namespace, job) group_left ()
-              (1 - max by (cluster, namespace, job) (chaosd_halted))
-            / on (cluster, namespace, job, policy)
-              max by (cluster, namespace, job, policy) (chaosd_expected_kill_interval_seconds)
+          (
+            (
+              min by (cluster, namespace, job, policy, reason, victim_reason, fix)
+                (chaosd_silent_since_timestamp_seconds)
+              or on (cluster, namespace, job, policy)
+              0 * max by (cluster, namespace, job, policy) (chaosd_dry_run)
+                * on (cluster, namespace, job) group_left (reason)
+                topk by (cluster, namespace, job) (
+                  1,
+                  chaosd_can_kill{reason=~"configurationChanged|forbidden|unreadable|historyUnwritable"}
+                  and chaosd_can_kill offset 5m and chaosd_can_kill offset 10m and chaosd_can_kill offset 15m
+                  and ignoring (reason) chaosd_leader == 1
+                )
+            )
+            unless on (cluster, namespace, job, policy)
+              (chaosd_window_open == 0 or chaosd_paused == 1 or chaosd_dry_run == 1)
+            unless on (cluster, namespace, job) chaosd_halted == 1
+          )
+          or on (cluster, namespace, job, policy)
+          (
+            policy:chaosd_silent_since_timestamp_seconds:active
+            unless on (cluster, namespace, job) chaosd_ledger_usable == 1
+            and on (cluster, namespace, job) max_over_time(chaosd_ledger_usable[10m]) == 1
+          )
 
       # When each freeze that chaosd hasn't seen end should be over. While no chaosd can read the
       # ledger, the rule repeats its own last result, for a day at most.
@@ -183,121 +202,45 @@ groups:
           description: '`chaosd status` says who paused policy {{ $labels.policy }}, and why.'
           runbook_url: docs/runbooks/ChaosdPausedLong.md
 
+      # A silent policy raises one of the next three alerts, by its cause. They have no `for`, because a
+      # window may be open for only a few minutes.
       - alert: ChaosdBudgetAlwaysRefuses
         expr: |
-          sum by (cluster, namespace, job, policy) (
-            increase(chaosd_skips_total{reason=~"disruptionBudget|severalBudgets|budgetStale"}[1d])
-            or increase(chaosd_attempts_total{result="refused"}[1d])
-          ) >= 3
-          unless
-            max by (cluster, namespace, job, policy)
-              (max_over_time(chaosd_last_kill_timestamp_seconds[1d])) > time() - 86400
-          unless
-            sum by (cluster, namespace, job, policy)
-              (increase(chaosd_attempts_total{result="dryRun"}[1d])) > 0
-        for: 15m
+          policy:chaosd_silent_since_timestamp_seconds:active{
+            victim_reason=~"disruptionBudget|severalBudgets|budgetStale"
+          }
         labels:
           severity: warning
         annotations:
           summary: 'Disruption budgets refuse every kill of policy {{ $labels.policy }}'
-          description: 'In a day, PodDisruptionBudgets refused about {{ $value | printf "%.0f" }}
-            attempts of policy {{ $labels.policy }}, and none succeeded. Such a budget also blocks
-            node drains and upgrades.'
+          description: 'Policy {{ $labels.policy }} has missed every kill since {{ $value |
+            humanizeTimestamp }}, the last because of a PodDisruptionBudget. Such a budget also blocks
+            node drains and upgrades. `chaosd status` names it.'
           runbook_url: docs/runbooks/ChaosdBudgetAlwaysRefuses.md
 
-      # No kill in ten times the expected interval. With a mean-time schedule, that happens by chance
-      # once in 22,000 times. Policies that kill rarely need the ranges longer than a day.
-      # The last part has the value 0. Attempts then end before they count candidates: the file
-      # differs from its ConfigMap, chaosd can't read something that it needs, or can't write its history.
-      - alert: ChaosdSilent
-        expr: |
-          (
-            (
-              sum_over_time(policy:chaosd_expected_kills:rate[1d:5m]) * 300 > 10
-              unless
-                max by (cluster, namespace, job, policy)
-                  (max_over_time(chaosd_last_kill_timestamp_seconds[1d])) > time() - 86400
-              and
-                max by (cluster, namespace, job, policy)
-                  (max_over_time(chaosd_candidates{reason="eligible"}[1d])) > 0
-            )
-            or
-            (
-              sum_over_time(policy:chaosd_expected_kills:rate[1w:30m]) * 1800 > 10
-              unless
-                max by (cluster, namespace, job, policy)
-                  (max_over_time(chaosd_last_kill_timestamp_seconds[1w])) > time() - 604800
-              and
-                max by (cluster, namespace, job, policy)
-                  (max_over_time(chaosd_candidates{reason="eligible"}[1w])) > 0
-            )
-            or
-            (
-              sum_over_time(policy:chaosd_expected_kills:rate[4w:2h]) * 7200 > 10
-              unless
-                max by (cluster, namespace, job, policy)
-                  (max_over_time(chaosd_last_kill_timestamp_seconds[4w])) > time() - 2419200
-              and
-                max by (cluster, namespace, job, policy)
-                  (max_over_time(chaosd_candidates{reason="eligible"}[4w])) > 0
-            )
-            or
-            (
-              0 * max by (cluster, namespace, job, policy) (chaosd_dry_run)
-              and on (cluster, namespace, job)
-                (
-                  chaosd_can_kill{reason=~"configurationChanged|forbidden|unreadable|historyUnwritable"}
-                  and ignoring (reason) chaosd_leader == 1
-                )
-            )
-          )
-          unless on (cluster, namespace, job, policy) ALERTS{alertname="ChaosdBudgetAlwaysRefuses"}
-        for: 15m
-        labels:
-          severity: warning
-        annotations:
-          summary: 'Policy {{ $labels.policy }} of chaosd kills nothing'
-          description: 'Policy {{ $labels.policy }} {{ if $value }}is active and should have killed about {{
-            $value | printf "%.0f" }} times by now, but has not killed once.{{ else }}has been unable to
-            run for 15 minutes: chaosd''s configuration differs from its ConfigMap, or chaosd lacks a
-            permission or can''t read or write something. `chaosd status` says which.{{ end }}'
-          runbook_url: docs/runbooks/ChaosdSilent.md
-
-      # Attempts find no candidate, or a mean-time schedule has no workload to plan for. A workload
-      # in its cooldown or minGap counts as a candidate.
       - alert: ChaosdNoCandidates
         expr: |
-          (
-            (
-              max by (cluster, namespace, job, policy)
-                (max_over_time(chaosd_candidates{reason=~"eligible|cooldown|minGap"}[1d])) == 0
-              and (
-                sum by (cluster, namespace, job, policy)
-                  (increase(chaosd_skips_total{reason="noCandidate"}[1d])) > 2.5
-                or (
-                  max by (cluster, namespace, job, policy) (max_over_time(chaosd_window_open[1d])) == 1
-                  unless max by (cluster, namespace, job, policy)
-                    (max_over_time(chaosd_expected_kill_interval_seconds[1d]))
-                )
-              )
-            )
-            or
-            (
-              max by (cluster, namespace, job, policy)
-                (max_over_time(chaosd_candidates{reason=~"eligible|cooldown|minGap"}[4w])) == 0
-              and sum by (cluster, namespace, job, policy)
-                (increase(chaosd_skips_total{reason="noCandidate"}[4w])) > 2.5
-            )
-          )
-          unless max by (cluster, namespace, job, policy) (chaosd_dry_run) == 1
-        for: 1h
+          policy:chaosd_silent_since_timestamp_seconds:active{reason="noCandidate"}
+          unless on (cluster, namespace, job, policy) ALERTS{alertname="ChaosdBudgetAlwaysRefuses"}
         labels:
           severity: warning
         annotations:
           summary: 'Policy {{ $labels.policy }} of chaosd finds nothing to kill'
-          description: 'No attempt of policy {{ $labels.policy }} has found anything that it may
-            kill. Often a label or a namespace was renamed.'
+          description: 'Policy {{ $labels.policy }} has missed every kill since {{ $value |
+            humanizeTimestamp }}. Its last attempt found nothing that it may kill{{ with
+            $labels.victim_reason }} [{{ . }}]{{ end }}. Next step: {{ $labels.fix }}'
           runbook_url: docs/runbooks/ChaosdNoCandidates.md
+
+      - alert: ChaosdSilent
+        expr: policy:chaosd_silent_since_timestamp_seconds:active{reason!="noCandidate"}
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Policy {{ $labels.policy }} of chaosd kills nothing'
+          description: 'Policy {{ $labels.policy }} {{ if $value }}has missed every kill since {{ $value |
+            humanizeTimestamp }}{{ else }}has been unable to run for 15 minutes{{ end }} [{{
+            $labels.reason }}]. Next step: {{ or $labels.fix "run `chaosd status` to see why" }}'
+          runbook_url: docs/runbooks/ChaosdSilent.md
 
       - alert: ChaosdApiErrors
         expr: |

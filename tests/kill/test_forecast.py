@@ -4,7 +4,7 @@ import sys
 import tracemalloc
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
-from itertools import islice
+from itertools import groupby, islice
 from types import FrameType
 from typing import NamedTuple
 
@@ -130,14 +130,23 @@ def naive(case: Case) -> Iterator[PlannedKill]:
             for alike in [[by for by in who if by.dry_run is one.dry_run]]
         )
 
-    for slot in case.slots():
+    def last_turn(slot: Slot) -> int:
+        return max((n for n, (*_, by) in enumerate(struck) if by.name == slot.policy), default=-1)
+
+    def is_crowded(one: Policy, at: datetime) -> bool:
+        most = case.configuration.limits.concurrent
+        begun = sum(then == at and not by.dry_run for then, _, by in struck)
+        return most is not None and not one.dry_run and begun >= most
+
+    by_time = groupby(case.slots(), lambda slot: slot.at)
+    for slot in (slot for _, together in by_time for slot in sorted(together, key=last_turn)):
         one = case.configuration.policy(slot.policy)
         assert one is not None
         for _ in range(1 if isinstance(one.schedule, MeanTime) else one.count):
             # It waits for up to half a minute until there is room.
             tries = (slot.at + seconds * SECOND for seconds in range(30))
             at = next((at for at in tries if not full(one, at)), None)
-            if at is None or not open_at(one, at):
+            if at is None or not open_at(one, at) or is_crowded(one, at):
                 continue
             rest = max(case.gap(one.name, slot.workload), one.cooldown)
             named = [

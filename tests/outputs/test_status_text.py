@@ -13,6 +13,7 @@ from chaosd.kill.admission import Conditions
 from chaosd.ledger.ledger import Halt, StepState
 from chaosd.ledger.rules import halt
 from chaosd.ledger.store import HALT_ANNOTATION
+from chaosd.ledger.turns import Misses, Turn
 from chaosd.outputs.pages.page import WIDTH, status_text
 from chaosd.outputs.status import LimitUse, Status, StatusInputs, status
 from chaosd.victims.target import Struck
@@ -44,6 +45,15 @@ def test_it_begins_with_why_nothing_can() -> None:
     first, second, *_ = text_of(scene).splitlines()
     assert first == "Nothing can be killed now: chaosd was halted by alice: deploy freeze [halted]"
     assert second == "  the window is closed (outside every allow window (Mon-Sun 22:00-06:00 UTC))"
+
+
+def test_it_names_a_silent_policy_and_the_next_step() -> None:
+    scene = Scene()
+    turns = {"web": Turn(misses=Misses(6, START, START, "limitPerDay"))}
+    scene.context.store.change(lambda ledger: structs.replace(ledger, turns=turns))
+    text = text_of(scene)
+    assert "  SILENT: policy web has missed every kill since 10:00:00" in text
+    assert "[limitPerDay]\n    next step: wait, or raise limits.perDay\n" in text
 
 
 def test_it_says_how_to_stop() -> None:

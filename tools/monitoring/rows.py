@@ -127,8 +127,8 @@ _POLICY_STATES = PanelInfo(
 )
 _POLICY_TABLE = PanelInfo(
     "Policies",
-    "What each policy may do now, its next attempt if it may kill, its last kill (of the last 25 "
-    "hours), and the expected time between two kills, counting only the open windows of an "
+    "What each policy may do now, its next attempt if it may kill, its last kill, "
+    "and the expected time between two kills, counting only the open windows of an "
     "ordinary week. `chaosd plan FILE` lists upcoming kills.",
     width=12,
     height=7,
@@ -363,7 +363,7 @@ _SKIPS = PanelInfo(
 )
 _CANDIDATES = PanelInfo(
     "Candidates by reason",
-    "What each policy found at its last attempt, by the reason why it can't be killed; `eligible`"
+    "What each policy found in its last survey, by the reason why it can't be killed; `eligible`"
     " ones can. `chaosd explain` names the workloads, and docs/reasons.md says what each reason "
     "means.",
     width=12,

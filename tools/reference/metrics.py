@@ -125,7 +125,9 @@ _LABELS: dict[str, str] = {
     " `begun`, `unknown` and `skipped`",
     "cost": "the second line of a result: what happened; empty while it is pending",
     "next_step": "the title of the first fix, or else what would show more; may be empty",
-    "reason": "[why nothing was killed](reasons.md); for candidates also `eligible`",
+    "reason": "[why nothing was killed](reasons.md); for candidates also `eligible`; of a silent"
+    " policy also `refused` and `failed`",
+    "victim_reason": "with `noCandidate`, the [reason](reasons.md) against the first victim drawn",
     "verdict": "a [verdict](output.md#status-result-and-standing); of a recent kill also `pending`"
     " and `{unclear}`",
     "source": "{sources}",

@@ -58,13 +58,13 @@ __all__ = ["DECLARED", "HALT_SOURCES", "Declared", "Metrics"]
 
 HALT_SOURCES = ("command", "annotation", "configuration")
 UNKNOWN = "unknown"
-_ALERTED_SKIPS = (
+_COMMON_SKIPS = (
     Code.NO_CANDIDATE,
     Code.DISRUPTION_BUDGET,
     Code.SEVERAL_BUDGETS,
     Code.BUDGET_STALE,
 )
-"""Alerts watch these skips. Their series start at zero, so that the first skip is an increase."""
+"""The series of these skips start at zero, so that the first skip is an increase."""
 _FINAL_RESULTS = tuple(result for result, codes in CODES.items() if codes.event)
 _MAX_FAILURE_LABELS = 50
 _ALARMS = ("NOSPACE", "CORRUPT")
@@ -124,6 +124,14 @@ def _candidates(status: Status) -> Values:
         for policy in status.policies
         if policy.surveyed_at
         for code, count in {"eligible": 0, **policy.candidates}.items()
+    }
+
+
+def _silent_since(status: Status) -> Values:
+    return {
+        (policy.name, misses.reason, misses.victim_reason, misses.fix): misses.first.timestamp()
+        for policy in status.policies
+        if (misses := policy.silent)
     }
 
 
@@ -250,8 +258,14 @@ OF_LEDGER = (
     ),
     Declared(
         "chaosd_last_kill_timestamp_seconds{policy}",
-        "The time of the policy's newest real kill in the last 25 hours.",
+        "The time of the policy's newest real kill.",
         _per_policy(lambda policy: policy.last_kill),
+    ),
+    Declared(
+        "chaosd_silent_since_timestamp_seconds{policy,reason,victim_reason,fix}",
+        "While a policy is [silent](monitoring.md#when-a-policy-kills-nothing): when it first"
+        " missed a kill, and why it missed the last.",
+        _silent_since,
     ),
     Declared(
         "chaosd_limit_remaining{scope,policy,limit}",
@@ -412,8 +426,8 @@ COUNTED = (
     ),
     Declared(
         "chaosd_attempts_total{policy,target,result}",
-        "Attempts by [their status](output.md#status-result-and-standing), or skipped (nothing was"
-        " tried), begun (more steps follow) or unknown (not settled yet).",
+        "For your own queries: attempts by [their status](output.md#status-result-and-standing), or"
+        " skipped (nothing was tried), begun (more steps follow) or unknown (not settled yet).",
     ),
     Declared(
         "chaosd_skips_total{policy,reason}",
@@ -668,7 +682,7 @@ class Metrics(CollectorRegistry):
             return
         self._initialized.add(key)
         self._instruments["chaosd_slots_missed_total"].labels(policy.name)
-        for code in _ALERTED_SKIPS:
+        for code in _COMMON_SKIPS:
             self._instruments["chaosd_skips_total"].labels(policy.name, code)
         for verdict in Verdict:
             self._instruments["chaosd_verdicts_total"].labels(policy.name, verdict.word)

@@ -24,6 +24,7 @@ from chaosd.kill.state import StrayTaint
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN
 from chaosd.ledger.shown import Failover, Method, Served, ServiceCheck, Shown
+from chaosd.ledger.turns import Misses, Turn
 from chaosd.ledger.witness_rules import note_witnessed
 from chaosd.outputs.metrics import evidence_series, failure_series, kill_series
 from chaosd.outputs.metrics.evidence_series import list_evidence
@@ -58,6 +59,8 @@ def busy(**changes: Any) -> Scene:
     first = next(iter(scene.context.store.newest().ledger.outcomes.values()))
     loss = {first.workload: LOST}
     scene.context.change(lambda ledger: note_witnessed(ledger, first.id, loss, START))
+    silent = {"drain": Turn(misses=Misses(6, START, START, "noCandidate", "outageNotAllowed"))}
+    scene.context.change(lambda ledger: replace(ledger, turns=ledger.turns | silent))
     scene.context.plan.next_slots = {"web": scene.time.now() + timedelta(minutes=1)}
     scene.reporter.failed(Operation("fence intent", "d53f9ef077be5f3ddebc"), OSError("no"))
     scene.metrics.observe_request("get", "pods", "200", 0.2)

@@ -3,7 +3,7 @@
 Two processes of the real engine with the real metrics, a simulated cluster, and a story: a workload
 that does not recover, a broken file, a halt, a pod of chaosd that is replaced, an etcd cluster that
 loses its quorum, and in the end nobody to scrape. How long API requests take, how etcd is, a
-freeze, a cut, a loss, a missed slot and what synthetic.py has are made up.
+freeze, a cut, a loss, a missed slot, a silent policy and what synthetic.py has are made up.
 """
 
 import json
@@ -16,6 +16,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 import structlog
+from msgspec.structs import replace
 
 from chaosd.api_client.api import Observe
 from chaosd.api_client.clock import ServerClock
@@ -29,6 +30,7 @@ from chaosd.history.answer import Question
 from chaosd.ledger.ledger import EtcdCost, Halt, Intent, Verdict
 from chaosd.ledger.rules import halt
 from chaosd.ledger.store import LedgerStore
+from chaosd.ledger.turns import Misses, Turn
 from chaosd.ledger.witness_rules import note_witnessed
 from chaosd.outputs.logs.reporter import Reporter
 from chaosd.outputs.metrics.evidence_series import list_evidence
@@ -237,6 +239,7 @@ class Day(World):
             ("14:20", lambda: self._annotate(None)),
             ("14:50", self._replace),
             ("15:10", lambda: self._pause("payments")),
+            ("15:15", self._fall_silent),
             ("15:20", self._lose_data),
             ("15:30", lambda: setattr(self, "_quorum", False)),
             ("15:36", lambda: setattr(self, "_quorum", True)),
@@ -287,6 +290,12 @@ class Day(World):
         store = LedgerStore(connected(Wire(self, "alice"), ServerClock(self.now, self.boot)).ledger)
         stop = Halt("alice", "moves to another cluster", self.now())
         store.change(lambda ledger: halt(ledger, stop, policy))
+
+    def _fall_silent(self) -> None:
+        store = LedgerStore(connected(Wire(self, "past"), ServerClock(self.now, self.boot)).ledger)
+        misses = Misses(6, self.start, self.now(), "limitPerHour")
+        silent = {"payments": Turn(killed_at=self.start, misses=misses)}
+        store.change(lambda ledger: replace(ledger, turns=ledger.turns | silent))
 
     def _lose_data(self) -> None:
         """A witness reports a loss in the last eviction."""

@@ -41,16 +41,24 @@ def rules_hold(folder: Path, document: dict[str, Any]) -> None:
 
 class Prometheus:
     """A server of its own over recorded samples; ended with the ``with`` block. It evaluates
-    ``rules`` every second."""
+    ``rules`` every second, and scrapes ``target`` (HOST:PORT) as often."""
 
-    def __init__(self, folder: Path, samples: Path, rules: Json | None = None) -> None:
+    def __init__(
+        self, folder: Path, samples: Path | None, rules: Json | None = None, target: str = ""
+    ) -> None:
         self._data = folder / "data"
-        run("tsdb", "create-blocks-from", "openmetrics", samples, self._data)
+        if samples:
+            run("tsdb", "create-blocks-from", "openmetrics", samples, self._data)
         [port] = steady_ports(1)
         self.url = f"http://127.0.0.1:{port}"
         self._settings = folder / "prometheus.yaml"
         (folder / "rules.yaml").write_text(yaml.safe_dump(rules or {}))
-        settings = {"global": {"evaluation_interval": "1s"}, "rule_files": ["rules.yaml"]}
+        job = {"job_name": "chaosd", "static_configs": [{"targets": [target]}]}
+        settings = {
+            "global": {"evaluation_interval": "1s", "scrape_interval": "1s"},
+            "rule_files": ["rules.yaml"],
+            "scrape_configs": [job] if target else [],
+        }
         self._settings.write_text(yaml.safe_dump(settings))
 
     def __enter__(self) -> Self:
@@ -100,6 +108,11 @@ class Prometheus:
         assert answer.status_code == 200, answer.text
         result: list[Json] = answer.json()["data"]["result"]
         return result
+
+    def firing(self) -> list[Json]:
+        """The alerts that are firing, with their labels and annotations."""
+        alerts = self._client.get("/api/v1/alerts").json()["data"]["alerts"]
+        return [alert for alert in alerts if alert["state"] == "firing"]
 
     def metrics(self) -> set[str]:
         """The names of all that was recorded."""

@@ -16,81 +16,55 @@ RUNBOOKS = Path(__file__).parents[3] / "docs" / "runbooks"
 PAIR = {'leader{pod="a"}': "1x60", 'leader{pod="b"}': "0x60"}
 
 
-def live(days: int, **changes: str) -> dict[str, str]:
-    """A live policy that is open and expected to kill each hour, at steps of 5 minutes."""
-    n = days * 288
-    plain = {
-        "window_open": f"1x{n}",
-        "dry_run": f"0x{n}",
-        "paused": f"0x{n}",
-        "expected_kill_interval_seconds": f"3600x{n}",
-        "candidates": f"4x{n}",
-    }
-    result = {
-        f'{name}{{policy="web"{_EXTRA.get(name, "")}}}': values
-        for name, values in {**plain, **changes}.items()
-        if name != "halted"
-    }
-    return {**result, 'halted{source="command"}': changes.get("halted", f"0x{n}")}
+def live(**changes: str) -> dict[str, str]:
+    """A live policy whose window is open."""
+    usual = {"window_open": "1x60", "dry_run": "0x60", "paused": "0x60"}
+    of_policy = {f'{name}{{policy="web"}}': changes.get(name, usual[name]) for name in usual}
+    return {**of_policy, 'halted{source="command"}': changes.get("halted", "0x60")}
 
 
-_EXTRA = {"candidates": ', reason="eligible"'}
+def silent(reason: str, victim_reason: str = "", values: str = "60x60") -> dict[str, str]:
+    labels = f'policy="web", reason="{reason}", victim_reason="{victim_reason}", fix="fix it"'
+    return {f"silent_since_timestamp_seconds{{{labels}}}": values}
 
 
-def silent(about: int) -> Fires:
+def unable(reason: str, minutes: int, pod: str = "a", **changes: str) -> dict[str, str]:
+    """A process that can't kill for some minutes, and so records no miss."""
+    can_kill = f'can_kill{{pod="{pod}", reason="{reason}"}}'
+    return {**PAIR, **live(**changes), can_kill: f"0x{minutes} stale"}
+
+
+def is_unable(reason: str) -> Fires:
     return Fires(
         "Policy web of chaosd kills nothing",
-        f"Policy web is active and should have killed about {about} times by now, but has"
-        " not killed once.",
-        {"policy": "web"},
+        f"Policy web has been unable to run for 15 minutes [{reason}]. Next step: run"
+        " `chaosd status` to see why",
+        {"policy": "web", "reason": reason},
     )
 
 
-def unable(reason: str, minutes: int, pod: str = "a") -> dict[str, str]:
-    """A process that can't kill for some minutes, and has never counted candidates."""
-    can_kill = f'can_kill{{pod="{pod}", reason="{reason}"}}'
-    return {**PAIR, 'dry_run{policy="web"}': "0x60", can_kill: f"0x{minutes} stale"}
-
-
-UNABLE = Fires(
+MISSED = "Policy web has missed every kill since 1970-01-01 00:01:00 +0000 UTC"
+BLOCKED = {**live(), **silent("alertFiring")}
+SILENT = Fires(
     "Policy web of chaosd kills nothing",
-    "Policy web has been unable to run for 15 minutes: chaosd's configuration differs from its"
-    " ConfigMap, or chaosd lacks a permission or can't read or write something."
-    " `chaosd status` says which.",
-    {"policy": "web"},
+    f"{MISSED} [alertFiring]. Next step: fix it",
+    {"policy": "web", "reason": "alertFiring", "fix": "fix it"},
 )
-
-
-def budget(about: int) -> Fires:
-    return Fires(
-        "Disruption budgets refuse every kill of policy web",
-        f"In a day, PodDisruptionBudgets refused about {about} attempts of policy web, and"
-        " none succeeded. Such a budget also blocks node drains and upgrades.",
-        {"policy": "web"},
-    )
-
-
-SKIPS = 'skips_total{policy="web", reason="disruptionBudget"}'
-FOUND = 'candidates{policy="web", reason="eligible"}'
-NOT_FOUND = 'skips_total{policy="web", reason="noCandidate"}'
+NO_CANDIDATE = {"policy": "web", "reason": "noCandidate", "fix": "fix it"}
 NOBODY = Fires(
     "Policy web of chaosd finds nothing to kill",
-    "No attempt of policy web has found anything that it may kill. Often a label or a"
-    " namespace was renamed.",
-    {"policy": "web"},
+    f"{MISSED}. Its last attempt found nothing that it may kill. Next step: fix it",
+    NO_CANDIDATE,
 )
-
-
-def lost(dry_run: int = 0) -> dict[str, str]:
-    """A policy whose attempts find nobody, every ten minutes."""
-    return {
-        FOUND: "0x999",
-        NOT_FOUND: "0+1x999",
-        'window_open{policy="web"}': "1x999",
-        'expected_kill_interval_seconds{policy="web"}': "600x999",
-        'dry_run{policy="web"}': f"{dry_run}x999",
-    }
-
+REFUSED = {**live(), **silent("noCandidate", "disruptionBudget")}
+BUDGET = Fires(
+    "Disruption budgets refuse every kill of policy web",
+    f"{MISSED}, the last because of a PodDisruptionBudget. Such a budget also blocks node drains"
+    " and upgrades. `chaosd status` names it.",
+    {**NO_CANDIDATE, "victim_reason": "disruptionBudget"},
+)
+ENDS = silent("alertFiring", values="60x5 stale")
+GONE = {**ENDS, "ledger_usable": "1x5 stale"}
 
 GETS = 'api_requests_total{verb="get", resource="pods", code="200"}'
 DENIED = 'api_requests_total{verb="get", resource="pods", code="403"}'
@@ -269,131 +243,28 @@ CASES = (
         every="1h",
     ),
     Case("an hour", "ChaosdPausedLong", {'paused{policy="web"}': "1x30"}, "1h"),
-    Case("not once", "ChaosdSilent", live(1), "11h", silent(11), "5m"),
-    Case("a lasting lag", "ChaosdSilent", unable("configurationChanged", 60), "20m", UNABLE),
-    Case("ConfigMap forbidden", "ChaosdSilent", unable("forbidden", 60), "20m", UNABLE),
-    Case("no history", "ChaosdSilent", unable("historyUnwritable", 60), "20m", UNABLE),
-    Case("a usual lag", "ChaosdSilent", unable("configurationChanged", 2), "20m"),
+    Case("an alert blocks it", "ChaosdSilent", BLOCKED, "5m", SILENT),
+    *(
+        Case(reason, "ChaosdSilent", unable(reason, 60), "20m", is_unable(reason))
+        for reason in ("configurationChanged", "forbidden", "historyUnwritable")
+    ),
+    Case("unable and silent", "ChaosdSilent", unable("forbidden", 60) | BLOCKED, "20m", SILENT),
+    Case("unable and halted", "ChaosdSilent", unable("forbidden", 60, halted="1x60"), "20m"),
+    Case("a usual lag", "ChaosdSilent", unable("configurationChanged", 2), "2m"),
     Case("a standby's lag", "ChaosdSilent", unable("configurationChanged", 60, "b"), "20m"),
-    Case("not ten yet", "ChaosdSilent", live(1), "9h", None, "5m"),
-    Case(
-        "one an hour ago",
-        "ChaosdSilent",
-        {**live(1), 'last_kill_timestamp_seconds{policy="web"}': "36000x288"},
-        "11h",
-        None,
-        "5m",
-    ),
-    Case(
-        "one the day before",
-        "ChaosdSilent",
-        {**live(2), 'last_kill_timestamp_seconds{policy="web"}': "3600x576"},
-        "26h",
-        silent(24),
-        "5m",
-    ),
-    Case("dry run", "ChaosdSilent", live(1, dry_run="1x288"), "11h", None, "5m"),
-    Case("halted", "ChaosdSilent", live(1, halted="1x288"), "11h", None, "5m"),
-    Case("paused", "ChaosdSilent", live(1, paused="1x288"), "11h", None, "5m"),
-    Case("nothing eligible", "ChaosdSilent", live(1, candidates="0x288"), "11h", None, "5m"),
-    Case("closed", "ChaosdSilent", live(1, window_open="0x288"), "11h", None, "5m"),
-    Case(
-        "budgets are the cause",
-        "ChaosdSilent",
-        {**live(1), SKIPS: "0+1x20 20x999"},
-        "12h",
-        None,
-        "5m",
-    ),
-    Case("a renamed label", "ChaosdNoCandidates", lost(), "20h", NOBODY, "10m"),
-    Case(
-        "a renamed label, weekly",
-        "ChaosdNoCandidates",
-        {**lost(), NOT_FOUND: "0 0 1x7 2x7 3x7 4x7"},
-        "27d",
-        NOBODY,
-        "1d",
-    ),
-    Case(
-        "a mean time without workloads",
-        "ChaosdNoCandidates",
-        {
-            FOUND: "0x999",
-            NOT_FOUND: "0x999",
-            'window_open{policy="web"}': "0x30 1x999",
-            'dry_run{policy="web"}': "0x999",
-        },
-        "20h",
-        NOBODY,
-        "10m",
-    ),
-    Case("a dry run", "ChaosdNoCandidates", lost(dry_run=1), "20h", None, "10m"),
-    Case(
-        "two attempts", "ChaosdNoCandidates", {**lost(), NOT_FOUND: "0 1 2x99"}, "16h", None, "10m"
-    ),
-    Case(
-        "it rests after a kill",
-        "ChaosdNoCandidates",
-        {**lost(), 'candidates{policy="web", reason="cooldown"}': "1x999"},
-        "20h",
-        None,
-        "10m",
-    ),
-    Case(
-        "seldom, a month",
-        "ChaosdSilent",
-        live(29, expected_kill_interval_seconds=f"{2 * 86400}x8352"),
-        "28d",
-        silent(14),
-        "2h",
-    ),
-    Case(
-        "seldom, a week",
-        "ChaosdSilent",
-        live(7, expected_kill_interval_seconds=f"{2 * 86400}x2016"),
-        "7d",
-        None,
-        "30m",
-    ),
-    Case(
-        "never enough",
-        "ChaosdBudgetAlwaysRefuses",
-        {SKIPS: "0+1x20 20x999"},
-        "20h",
-        budget(20),
-        "10m",
-    ),
-    Case("twice", "ChaosdBudgetAlwaysRefuses", {SKIPS: "0 1 2x999"}, "16h", None, "10m"),
-    Case(
-        "another workload could be killed",
-        "ChaosdBudgetAlwaysRefuses",
-        {SKIPS: "0+1x20 20x999", 'last_kill_timestamp_seconds{policy="web"}': "600x999"},
-        "16h",
-        None,
-        "10m",
-    ),
-    Case(
-        "another would have been",
-        "ChaosdBudgetAlwaysRefuses",
-        {
-            SKIPS: "0+1x20 20x999",
-            'attempts_total{policy="web", target="pod", result="dryRun"}': "0 1x999",
-        },
-        "16h",
-        None,
-        "10m",
-    ),
-    Case(
-        "refused by the server too",
-        "ChaosdBudgetAlwaysRefuses",
-        {
-            'attempts_total{policy="web", target="pod", result="refused"}': "0+1x20 20x999",
-            SKIPS: "0+1x20 20x999",
-        },
-        "16h",
-        budget(40),
-        "10m",
-    ),
+    Case("dry run", "ChaosdSilent", BLOCKED | live(dry_run="1x60"), "5m"),
+    Case("halted", "ChaosdSilent", BLOCKED | live(halted="0 1x60"), "5m"),
+    Case("paused", "ChaosdSilent", BLOCKED | live(paused="1x60"), "5m"),
+    Case("closed", "ChaosdSilent", BLOCKED | live(window_open="0x60"), "5m"),
+    Case("it has killed", "ChaosdSilent", {**ENDS, "ledger_usable": "1x60"}, "7m"),
+    Case("it restarts", "ChaosdSilent", GONE, "12m", SILENT),
+    Case("it was uninstalled", "ChaosdSilent", GONE, "20m"),
+    Case("budgets are the cause", "ChaosdSilent", REFUSED, "5m"),
+    Case("a renamed label", "ChaosdNoCandidates", live() | silent("noCandidate"), "5m", NOBODY),
+    Case("budgets are the cause", "ChaosdNoCandidates", REFUSED, "5m"),
+    Case("an alert is the cause", "ChaosdNoCandidates", BLOCKED, "5m"),
+    Case("never enough", "ChaosdBudgetAlwaysRefuses", REFUSED, "5m", BUDGET),
+    Case("paused", "ChaosdBudgetAlwaysRefuses", REFUSED | live(paused="1x60"), "5m"),
     Case(
         "rights taken away",
         "ChaosdApiErrors",
