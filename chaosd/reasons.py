@@ -284,11 +284,19 @@ class Code(OpenEnum):
             ),
         },
     )
+    NOT_ATTEMPTED = ReasonFacts(
+        code="notAttempted",
+        step="look for errors in chaosd's log",
+        meanings={Table.ATTEMPT: "No attempt was planned, or it never ended. See chaosd's log."},
+    )
     ALERT_FIRING = ReasonFacts(
         code="alertFiring",
         clause="an alert is firing ({})",
-        step="resolve the alert, or wait until it stops firing",
-        meanings={Table.ATTEMPT: "A [serious alert](probes.md) is firing."},
+        step="resolve the alert. If it always fires, leave it out of `alerts` in the configuration",
+        meanings={
+            Table.ATTEMPT: "A [serious alert](probes.md) is firing. After a day, `chaosd status`"
+            " prints the setting that leaves it out."
+        },
     )
     PROBE_FAILING = ReasonFacts(
         code="probeFailing",

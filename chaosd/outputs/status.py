@@ -34,6 +34,7 @@ from chaosd.kill.state import LastAttempt, StrayTaint, Survey
 from chaosd.ledger.ledger import Intent, Ledger, Result, StepAction, Verdict
 from chaosd.ledger.shown import Served
 from chaosd.ledger.store import full_reasons
+from chaosd.ledger.turns import NO_TURN, Misses
 from chaosd.ledger.unrecovered import stuck_in
 from chaosd.ledger.verbs import verb
 from chaosd.ledger.witnessed import Loss
@@ -403,6 +404,7 @@ class PolicyNow(Struct, frozen=True, rename="camel"):
     ``unknown`` says what the answering process could not check. ``candidates`` counts the newest
     survey, made at ``surveyed_at``, by reason code (``eligible`` for none). ``kill_interval`` is
     the expected open window time between two kills, in seconds; only the leader knows it.
+    ``silent`` has its misses, if it was meant to kill and hasn't for so long that an alert is due.
     """
 
     name: str
@@ -421,6 +423,7 @@ class PolicyNow(Struct, frozen=True, rename="camel"):
     candidates: Mapping[str, int] = {}
     surveyed_at: datetime | None = None
     unknown: str = ""
+    silent: Misses | None = None
 
     @property
     def able(self) -> bool:
@@ -923,13 +926,13 @@ def _policy(
     survey = known.surveys.get(policy.name)
     next_slot = known.activity.next_slots.get(policy.name)
     intents = [intent for intent in ledger.all_intents() if intent.policy == policy.name]
-    killed = [kill for kill in intents if kill.result is Result.KILLED and not kill.dry_run]
     no_reboot: Reasons = ()
     if policy.action is Action.REBOOT:
         no_reboot = failed_reboot_reasons(Scope(configuration, policy, now).with_ledger(ledger))
     counts = dict(survey.counts) if survey else {}
     if no_reboot and "eligible" in counts:  # the survey is older than that failure
         counts["noHelper"] = counts.get("noHelper", 0) + counts.pop("eligible")
+    turn = ledger.turns.get(policy.name, NO_TURN)
     against = (
         *general,
         *admit(conditions, configuration, policy, "", now),
@@ -954,7 +957,8 @@ def _policy(
         namespaces=policy.select.namespaces,
         next_slot=next_slot if next_slot and next_slot > now else None,
         last_attempt=_last_attempt(intents, known.activity.attempts.get(policy.name)),
-        last_kill=max((kill.settled_at for kill in killed if kill.settled_at), default=None),
+        last_kill=turn.killed_at,
+        silent=turn.misses if turn.misses and turn.misses.are_lasting else None,
         kill_interval=known.kill_intervals.get(policy.name),
         candidates=counts,
         surveyed_at=survey.at if survey else None,

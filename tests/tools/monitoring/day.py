@@ -294,7 +294,7 @@ class Day(World):
     def _fall_silent(self) -> None:
         store = LedgerStore(connected(Wire(self, "past"), ServerClock(self.now, self.boot)).ledger)
         misses = Misses(6, self.start, self.now(), "limitPerHour")
-        silent = {"payments": Turn(killed_at=self.start, misses=misses)}
+        silent = {"nodes": Turn(killed_at=self.start, misses=misses)}
         store.change(lambda ledger: replace(ledger, turns=ledger.turns | silent))
 
     def _lose_data(self) -> None:
