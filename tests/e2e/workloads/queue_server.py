@@ -33,7 +33,7 @@ async def answer(reader, writer):
             await asyncio.sleep(queue.seconds_to_wait())
         writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
         await writer.drain()
-    except OSError, asyncio.IncompleteReadError:
+    except (OSError, asyncio.IncompleteReadError):
         pass
     finally:
         writer.close()

@@ -30,7 +30,7 @@ class Channel:
         try:
             self.connection.request("GET", "/")
             return self.connection.getresponse().read().decode()
-        except OSError, http.client.HTTPException:
+        except (OSError, http.client.HTTPException):
             self.connection.close()
             return None
 
