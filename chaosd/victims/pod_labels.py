@@ -30,7 +30,7 @@ class PodLabels:
         self._static = static
         self._now = filters[0].now
         wanted = [wanted for each in filters for wanted in each.select.labels.requirements]
-        self._selectors = {key: _select_any(key, wanted) for key in {it.key for it in wanted}}
+        self._selectors = {key: select_any(key, wanted) for key in {it.key for it in wanted}}
         self._lists: dict[tuple[str | None, str], dict[WorkloadKey, list[Texts]]] = {}
         self._differing: set[str] = set()
 
@@ -65,7 +65,7 @@ class PodLabels:
         return by_workload
 
 
-def _select_any(key: str, requirements: Iterable[Requirement]) -> str:
+def select_any(key: str, requirements: Iterable[Requirement]) -> str:
     """A selector for the pods that meet any of the positive requirements for this key."""
     wanted = [each for each in requirements if each.key == key and not each.negated]
     if any(each.order or not each.values for each in wanted):

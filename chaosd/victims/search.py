@@ -56,6 +56,7 @@ class Search:
         self._only_metadata = only_metadata
         self._is_namespaced = rules.scope.configuration.namespaces is not None
         self._kinds = [*dict.fromkeys(kind for each in filters for kind in each.select.kinds)]
+        self._listable = [kind for kind in self._kinds if kind in reads.kinds]
         self._seen = Seen()
         policies = (each.policy for each in filters)
         with_setup = any(policy.goes_by_results or may_stop_abruptly(policy) for policy in policies)
@@ -84,7 +85,7 @@ class Search:
         # Each list is a namespace and a label selector.
         labelled_lists = [(namespace, label) for namespace in self._places]
         full_lists = [(namespace, "") for namespace in self._namespaces_to_list(opted_in)]
-        listable = [kind for kind in self._kinds if kind in self._reads.kinds]
+        listable = self._listable
         for kind in listable:
             for namespace, selector in labelled_lists + full_lists:
                 for page in self._list_workloads(kind, namespace, selector):
@@ -109,6 +110,13 @@ class Search:
         """List the metadata of pods with their workloads. Some equal replicas are left out."""
         pages = self._reads.pod_metadata(place, selector)
         return self._with_workloads(pod for page in pages for pod in page)
+
+    def list_workloads(self, selector: str) -> Iterator[Workload]:
+        """List the workloads of built-in kinds that match a selector, opted in or not."""
+        for kind in self._listable:
+            for place in self._places:
+                for page in self._list_workloads(kind, place, selector):
+                    yield from page
 
     def _labelled_customs(self, kind: str, selector: str) -> Iterator[Found | UnlistedKind]:
         """The objects of a custom kind that have the opt-in label themselves."""

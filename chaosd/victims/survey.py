@@ -5,7 +5,7 @@ is read again.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from functools import partial
+from functools import cache, partial
 
 from msgspec.structs import replace
 
@@ -13,13 +13,14 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed
 from chaosd.config.model import Policy, TargetKind
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.selector import Requirement
 from chaosd.k8s.workloads import Workload, known_by_name
 from chaosd.reasons import Code, Reason, has_permanent
 from chaosd.victims.consent import template_reasons
 from chaosd.victims.custom_revisions import CustomRevisions
 from chaosd.victims.eligibility import Filter, label_left_to_pods
 from chaosd.victims.opt_in import UNMARKED
-from chaosd.victims.pod_labels import PodLabels, StaticLabels
+from chaosd.victims.pod_labels import PodLabels, StaticLabels, select_any
 from chaosd.victims.policy_index import PolicyIndex
 from chaosd.victims.search import Lead, Search
 from chaosd.victims.service_selectors import ServiceSelectors
@@ -30,6 +31,10 @@ from chaosd.victims.workloads import candidate_of
 _MAX_UNSELECTED = 1_000
 """How often several policies together judge a workload whether they select it or not. So in a small
 cluster, each can still say everything that is against each workload."""
+_MAX_KEPT_BYTES = 24 * 1024 * 1024
+"""Enough for 30,000 workloads. The daemon may have several shared surveys at once."""
+_CANDIDATE_BYTES = 600
+_REFERENCE_BYTES = 8
 _ONLY_LABELS = frozenset({Code.LABELS_NOT_SELECTED})
 _SELECTORS = _ONLY_LABELS | {
     Code.NAMESPACE_NOT_SELECTED,
@@ -105,10 +110,15 @@ def find_names(reads: ClusterClient, rules: Filter) -> Iterator[WorkloadKey]:
     pod_labels = PodLabels(search, [rules], {})
     # One label narrows enough. Metadata lacks the template, but the pods have its labels.
     label = next((it for it in rules.select.labels.requirements if not it.negated), None)
+
+    @cache
+    def list_labelled(wanted: Requirement) -> set[WorkloadKey]:
+        return {it.key for it in search.list_workloads(select_any(wanted.key, [wanted]))}
+
     for found in search:
         if isinstance(found, UnlistedKind):
             continue
-        workload, _ = found
+        workload, lead = found
         if rules.name_reasons(workload.key, search.namespaces.get(workload.namespace, UNMARKED)):
             continue
         # A custom object's labels may be unread.
@@ -118,6 +128,8 @@ def find_names(reads: ClusterClient, rules: Filter) -> Iterator[WorkloadKey]:
             or is_custom
             or label.matches(workload.labels)
             or pod_labels.read(workload, label.key)
+            # Only its pods have opted in, so its own labels weren't read.
+            or (lead is Lead.NAME and workload.key in list_labelled(label))
         ):
             yield workload.key
 
@@ -125,15 +137,18 @@ def find_names(reads: ClusterClient, rules: Filter) -> Iterator[WorkloadKey]:
 class SharedSurvey:
     """Surveys for all ``policies`` when the first asks, and keeps their candidates.
 
-    Without ``policies``, it serves those of the configuration.
+    Without ``policies``, it serves those of the configuration. If the candidates need more than
+    ``max_bytes``, each policy gets a survey of its own, which keeps nothing.
     """
 
     def __init__(
         self,
         run: Callable[[Sequence[Scope]], Survey],
         policies: Sequence[Policy] | None = None,
+        max_bytes: int = _MAX_KEPT_BYTES,
     ) -> None:
         self._run = run
+        self._free_bytes = max_bytes
         self._policies = policies
         self._candidates: dict[Policy, Sequence[Candidate]] = {}
         self._errors: dict[Policy, CallFailed] = {}
@@ -143,6 +158,9 @@ class SharedSurvey:
         """All candidates of the scope's policy. Raises CallFailed after those that were found."""
         policy = scope.policy
         while policy not in self._candidates:
+            if self._free_bytes < 0:
+                yield from (candidate for _, candidate in self._run([scope]))
+                return
             peers = self._find_peers(scope)
             found: dict[str, list[Candidate]] = {peer.name: [] for peer in peers}
             try:
@@ -152,7 +170,9 @@ class SharedSurvey:
                 if len(self._find_peers(scope)) < len(peers):
                     continue  # perhaps only other policies need the list that failed
                 self._errors |= dict.fromkeys(peers, error)
-            self._candidates |= {peer: found[peer.name] for peer in peers}
+            if self._free_bytes >= 0:
+                self._candidates |= {peer: found[peer.name] for peer in peers}
+            del found  # or what didn't fit would stay in memory
         yield from self._candidates[policy]
         if policy in self._errors:
             raise self._errors[policy]
@@ -173,8 +193,17 @@ class SharedSurvey:
         ]
 
     def _collect(self, scopes: Sequence[Scope], found: Mapping[str, list[Candidate]]) -> None:
-        last = None
+        """Add to ``found``, until the survey ends or the memory for it is used up."""
+        versions: list[Candidate] = []  # of one workload
         for rules, candidate in self._run(scopes):
             # Policies mostly agree about a workload, so they can share one object.
-            last = last if last is not None and last == candidate else candidate
-            found[rules.policy.name].append(last)
+            if versions and versions[0].key != candidate.key:
+                versions = []
+            kept = next((version for version in versions if version == candidate), None)
+            if kept is None:
+                versions.append(kept := candidate)
+                self._free_bytes -= _CANDIDATE_BYTES
+            self._free_bytes -= _REFERENCE_BYTES
+            if self._free_bytes < 0:
+                return
+            found[rules.policy.name].append(kept)

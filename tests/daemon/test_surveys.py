@@ -6,18 +6,22 @@ from functools import partial
 
 import pytest
 
-from chaosd.config.model import Select, TargetKind
+from chaosd.api_client.cluster import ClusterClient
+from chaosd.config.model import Action, Select, TargetKind
 from chaosd.daemon.preflight import Preflight
 from chaosd.daemon.surveyor import Surveyor
 from chaosd.k8s.selector import Selector
 from chaosd.kill.forecast import policy_slots
 from chaosd.kill.planner import Planner
-from chaosd.kill.survey import share_survey, survey, survey_rates
+from chaosd.kill.survey import share_survey, survey
 from chaosd.notify.witnesses import WitnessRoll
 from chaosd.sandbox.scenarios import TemplateOptions
 from chaosd.schedule.times import Every, MeanTime
+from chaosd.victims.eligibility import Filter
+from chaosd.victims.survey import SharedSurvey, Survey
 from chaosd.victims.target import Scope
 from tests.support import scenarios
+from tests.support.rates import survey_rates
 from tests.support.scenes import troubles as on
 from tests.support.scenes.scene import START, Scene, configured, policy
 from tools.benchmarks.bulk import App, add_deployment
@@ -209,3 +213,31 @@ def test_candidates_are_counted_before_an_attempt_and_at_most_once_an_hour():
     assert at >= START + 60 * MINUTE
     assert next_slot - at <= MINUTE
     assert newest.counts == {"eligible": 1, "cooldown": 1}
+
+
+def test_policies_that_agree_about_a_workload_keep_one_candidate():
+    actions = (Action.EVICT, Action.CRASH) * 2
+    policies = [policy(f"p{number}", action=action) for number, action in enumerate(actions)]
+    scene, leader = still(partial(teams, deployments=3), *policies)
+    pods = share_survey(leader.context.targets)[TargetKind.POD]
+    scopes = (Scope(scene.configuration, each, scene.now()) for each in policies)
+    kept = [candidate for scope in scopes for candidate in pods.candidates(scope, None)]
+    assert (len(kept), len(set(map(id, kept)))) == (12, 6)
+
+
+@pytest.mark.parametrize(("max_bytes", "surveys"), [(100_000, [3]), (2_000, [3, 1, 1, 1])])
+def test_what_is_too_large_to_keep_is_surveyed_for_each_policy(max_bytes, surveys):
+    policies = [policy(f"p{least}", select=Select(min_replicas=least)) for least in (2, 3, 4)]
+    scene, leader = still(partial(teams, deployments=5), *policies)
+    served = []
+
+    def run(scopes):
+        served.append(len(scopes))
+        return Survey(ClusterClient(leader.connection.api), [*map(Filter, scopes)], {})
+
+    shared = SharedSurvey(run, max_bytes=max_bytes)
+    for each in policies:
+        scope = Scope(scene.configuration, each, scene.now())
+        alone = leader.context.targets[TargetKind.POD].candidates(scope, None)
+        assert [*shared.candidates(scope)] == [*alone]
+    assert served == surveys

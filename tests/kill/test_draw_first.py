@@ -106,3 +106,23 @@ def test_a_victim_ends_the_claim_that_none_is_eligible():
     leader.context.surveyed("web", {"rollout": 40})
     draw(scene, leader)
     assert "web" not in leader.context.work.surveys
+
+
+@pytest.mark.parametrize("labels", ["team=blue", "team", "team in (blue,red),app"])
+def test_a_workload_is_drawn_wherever_it_has_its_opt_in_and_the_selected_label(labels):
+    blue = {"team": "blue"}
+
+    def fill(cluster):
+        scenarios.node(cluster, "large", pods=1000)
+        for opt_in in ("opt_in", "pod_opt_in"):
+            for place in ("labels", "pod_labels"):
+                name = f"{opt_in}-{place}".replace("_", "-")
+                scenarios.deployment(cluster, "shop", name, 2, **{opt_in: True, place: blue})
+        scenarios.deployment(cluster, "shop", "other", 2, pod_opt_in=True)
+
+    scene, leader = started(fill, labels=Selector.parse(labels))
+    scope = Scope(scene.configuration, scene.configuration.policies[0], scene.now())
+    target = leader.context.targets[TargetKind.POD]
+    eligible = {it.workload for it in target.candidates(scope, None) if not it.reasons}
+    assert len(eligible) == 4
+    assert set(target.names(scope)) == eligible
