@@ -5,23 +5,28 @@ so does the order of ``draw: evidence``.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from datetime import datetime, timedelta
-from functools import partial
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration, Policy, TargetKind
 from chaosd.daemon.wiring import Connection
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.context import Context
+from chaosd.kill.examination import is_lasting
+from chaosd.kill.guards import VictimChecks
 from chaosd.kill.log_events import Operation
 from chaosd.kill.recent_surveys import MIN_ELIGIBLE
 from chaosd.kill.survey import ELIGIBLE, share_survey
+from chaosd.ledger.ledger import Ledger
 from chaosd.outputs.pages.outlook import outlook
 from chaosd.reasons import has_permanent
 from chaosd.refusals import Exclusions
-from chaosd.review.candidate_checks import CandidateChecks
+from chaosd.review.preview import Preview
 from chaosd.review.track_record import QuestionRecords
 from chaosd.schedule.times import MeanTime
+from chaosd.victims.guard import Guard
 from chaosd.victims.helper import describe_helper_readiness
 from chaosd.victims.target import Candidate, Scope, Target
 from chaosd.victims.unlisted import Unselected
@@ -32,6 +37,10 @@ _START_INTERVAL = 0.2
 _LEAD_TIME = timedelta(minutes=1)
 """How long before an attempt to count. Just after one, its own victim would distort the counts."""
 _COUNT_EVERY = timedelta(hours=1)
+_CONFIRM_EVERY_SECONDS = 300.0
+_MAX_CONFIRMED = 20
+"""Of all policies together. Other refusals are forgotten, so a count errs on the high side."""
+_MAX_CONFIRM_SECONDS = 20.0
 
 type _Targets = Mapping[TargetKind, Target]
 
@@ -44,6 +53,7 @@ class Surveyor:
         self._context = context
         self._has_logged_outlook = False
         self._counted: dict[Policy, datetime] = {}
+        self._confirm_at = 0.0
 
     def step(self) -> datetime:
         """Survey if that is due, and return the time of the next call. Raises CallFailed."""
@@ -61,6 +71,9 @@ class Surveyor:
         elif any(self._is_due(configuration, policy, now) for policy in drawing):
             self._count(configuration, drawing, share_survey(context.targets, drawing), now)
         context.surveys.forget_old(configuration, context.clock.boot())
+        if context.clock.boot() >= self._confirm_at and (current := context.current):
+            self._confirm_at = context.clock.boot() + _CONFIRM_EVERY_SECONDS
+            self._confirm_refusals(configuration, current.ledger)
         return context.after(_STEP_INTERVAL)
 
     def _is_near_attempt(self, policy: Policy, now: datetime) -> bool:
@@ -95,14 +108,7 @@ class Surveyor:
             scope = Scope(configuration, policy, now)
             exclusions = Exclusions()
             try:
-                record = records.of(policy, current.ledger, configuration)
-                checks = CandidateChecks(
-                    policy=policy,
-                    ledger=current.ledger,
-                    forbidden_namespaces=context.preflight.forbidden_namespaces,
-                    record=record,
-                    spare_reasons=partial(record.sparing.reasons, pods, scope),
-                )
+                checks = self._preview(scope, current.ledger, targets, records).checks
                 for candidate in context.surveys.read(scope, pods, context.clock.boot()):
                     if isinstance(candidate, Unselected):
                         exclusions.by_code.update(
@@ -118,6 +124,39 @@ class Surveyor:
             if exclusions.by_code[ELIGIBLE] or self._is_near_attempt(policy, now):
                 context.surveyed(policy.name, exclusions.by_code)
                 self._counted[policy] = now
+
+    def _confirm_refusals(self, configuration: Configuration, ledger: Ledger) -> None:
+        """Examine again what attempts have refused, and forget all that isn't confirmed."""
+        context = self._context
+        question = self._connection.for_one_question(_MAX_CONFIRM_SECONDS)
+        records = QuestionRecords(question.history, context.clock)
+        room = _MAX_CONFIRMED if context.leading else 0
+        for policy in configuration.policies:
+            refused = context.refused.of(policy)
+            unconfirmed = set(refused)
+            scope = Scope(configuration, policy, context.clock.now())
+            for name in [*refused][::-1][:room]:
+                room -= 1
+                with suppress(CallFailed):
+                    preview = self._preview(
+                        scope, ledger, question.targets, records, question.guards
+                    )
+                    if _is_refused(preview, WorkloadKey.parse(name)):
+                        unconfirmed.remove(name)
+            context.refused.forget(policy, unconfirmed)
+
+    def _preview(
+        self,
+        scope: Scope,
+        ledger: Ledger,
+        targets: _Targets,
+        records: QuestionRecords,
+        guards: Sequence[Guard] = (),
+    ) -> Preview:
+        """Raises CallFailed."""
+        record = records.of(scope.policy, ledger, scope.configuration)
+        closed = self._context.preflight.forbidden_namespaces
+        return Preview(scope, ledger, targets, VictimChecks(guards), record, closed)
 
     def _log_outlook(self, configuration: Configuration, targets: _Targets) -> None:
         """Log in plain words what the configuration can do to this cluster."""
@@ -137,6 +176,14 @@ class Surveyor:
         self._context.preflight.candidate_namespaces = frozenset(namespaces)
         for line in describe_helper_readiness(ClusterClient(connection.api), configuration):
             report.noted(line)
+
+
+def _is_refused(preview: Preview, key: WorkloadKey) -> bool:
+    """Whether a survey counts it as eligible, but no attempt would kill it. Raises CallFailed."""
+    return any(
+        not preview.screen(workload) and is_lasting(preview.examine_best(workload).reasons)
+        for workload in preview.target.candidates(preview.scope, key)
+    )
 
 
 def _draws_first(policy: Policy) -> bool:

@@ -174,17 +174,3 @@ def survey_witnessed(
 def _may_be_evicted(reasons: Reasons) -> bool:
     """A critical priority class protects a pod from policies for pods, but not from a drain."""
     return not has_permanent(tuple(it for it in reasons if it.code is not Code.CRITICAL_PRIORITY))
-
-
-def survey_rates(
-    configuration: Configuration,
-    targets: Mapping[TargetKind, Target],
-    now: datetime,
-    read: ReadCandidates = read_candidates,
-) -> dict[str, Sequence[Rate]]:
-    """The workloads of each mean-time policy with their own rates; raises CallFailed."""
-    return {
-        policy.name: survey(Scope(configuration, policy, now), targets[policy.target], read).rates
-        for policy in configuration.policies
-        if isinstance(policy.schedule, MeanTime)
-    }

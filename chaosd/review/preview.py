@@ -17,7 +17,6 @@ from chaosd.interfaces import Clock
 from chaosd.kill.examination import examine_victim, is_lasting, ledger_reasons
 from chaosd.kill.guards import VictimChecks
 from chaosd.kill.limits import limit_reasons
-from chaosd.kill.survey import ReadCandidates, read_candidates
 from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
 from chaosd.reasons import Code, Reason, Reasons
@@ -51,7 +50,7 @@ class Preview:
     def __post_init__(self) -> None:
         self.scope = self.scope.with_ledger(self.ledger)
         self.target = self.targets[self.scope.policy.target]
-        self._checks = CandidateChecks(
+        self.checks = CandidateChecks(
             policy=self.scope.policy,
             ledger=self.ledger,
             forbidden_namespaces=self.closed,
@@ -61,7 +60,7 @@ class Preview:
 
     def screen(self, workload: Candidate) -> Reasons:
         """Return all reasons against a workload that show without reading its pods."""
-        reasons = (*workload.reasons, *self._checks.all_reasons(workload, self.scope.now))
+        reasons = (*workload.reasons, *self.checks.all_reasons(workload, self.scope.now))
         return tuple(dict.fromkeys(reasons))
 
     def examine(self, workload: Candidate, victim: Candidate) -> Examined:
@@ -87,6 +86,8 @@ class Preview:
             if not examined.reasons:
                 return examined
             refused.append(examined)
+        if not refused:  # a plug-in's candidate may have no victim
+            return Examined((Reason(Code.GONE, "it has no victims"),))
         return min(refused, key=lambda it: (is_lasting(it.reasons), is_never_meant(it.reasons[0])))
 
     def spare_reasons(
@@ -122,13 +123,11 @@ class CandidatePreviews:
         records: TrackRecords,
         store: LedgerStore,
         clock: Clock,
-        read: ReadCandidates = read_candidates,
     ) -> None:
         self._targets = targets
         self._guards = guards
         self._records = records
         self._clock = clock
-        self._read = read
         self._ledger = Ledger()
         with suppress(LedgerUnusable, CallFailed):  # as before the first start
             self._ledger = store.newest().ledger
@@ -146,7 +145,7 @@ class CandidatePreviews:
             unreadable = (Reason(Code.UNREADABLE, detail),)
         guards = self._guards or VictimChecks(())
         preview = Preview(scope, self._ledger, self._targets, guards, record)
-        for listed in self._read(preview.scope, target):
+        for listed in target.candidates(preview.scope, None):
             # What stands in for several workloads has no name of its own.
             if "*" in listed.key or is_lasting(listed.reasons):
                 yield listed

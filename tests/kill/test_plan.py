@@ -8,11 +8,11 @@ import pytest
 
 from chaosd.config.model import Limits, Select
 from chaosd.kill.forecast import policy_slots
-from chaosd.kill.survey import survey_rates
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.schedule.times import Cron, Every, MeanTime, Rate
 from tests.support import scenarios
+from tests.support.rates import survey_rates
 from tests.support.scenes import troubles as on
 from tests.support.scenes.process import Process
 from tests.support.scenes.scene import START, Scene, codes, configured, policy

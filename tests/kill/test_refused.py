@@ -3,10 +3,14 @@
 from dataclasses import replace
 from datetime import timedelta
 
+import pytest
+
 from chaosd.config.model import Action, NodeRules, TargetKind
 from chaosd.daemon.missing_consent import read_outlook
+from chaosd.daemon.surveyor import Surveyor
 from chaosd.outputs.status import current_status
 from chaosd.schedule.times import MeanTime
+from tests.support import scenarios
 from tests.support.consent import TO_OUTAGE, consent
 from tests.support.scenes.partial_drains import deploys, on_n1
 from tests.support.scenes.scene import Scene, configured, policy
@@ -55,3 +59,38 @@ def test_no_kill_is_expected_of_a_policy_without_a_candidate():
     scene, process = refused_drain(replace(DRAIN, dry_run=False))
     outlook, _ = read_outlook(scene.configuration, process.connection, scene.now())
     assert outlook.says[0] == "Expect no kills."
+
+
+def pass_minutes(scene, process, minutes):
+    surveyor = Surveyor(process.connection, process.context)
+    for _ in range(minutes):
+        scene.run(60)
+        surveyor.step()
+
+
+@pytest.mark.parametrize("is_fixed", [True, False])
+def test_a_fix_counts_long_before_the_next_attempt(is_fixed):
+    rarely = replace(DRAIN, schedule=MeanTime(timedelta(days=700), timedelta(0)))
+    scene, process = refused_drain(rarely, workload="Node/n1")
+    if is_fixed:
+        consent(scene.cluster, "Deployment/tool", TO_OUTAGE)
+    pass_minutes(scene, process, 6)
+    rates = process.context.plan.rates["web"]
+    assert [rate.workload for rate in rates] == ["Node/n1"]  # so it gets attempts either way
+    assert len(process.context.refused.correct_rates(rarely, rates)) == is_fixed
+    assert counts(process).get("eligible", 0) == is_fixed
+
+
+def test_a_refused_workload_that_has_left_takes_no_other_out_of_the_count():
+    def fill(cluster):
+        scenarios.node(cluster, "large", pods=100)
+        scenarios.deployment(cluster, "shop", "web", 2, opt_in=True)
+        scenarios.deployment(cluster, "shop", "kv", 2, opt_in=True, pod_labels={"k8s-app": "etcd"})
+
+    scene = Scene(configured(policy(dry_run=True)), fill)
+    process = scene.leader()
+    assert process.attempt(workload="shop/Deployment/kv").intent is None
+    with scene.cluster.edit("deployments.apps", "shop", "kv") as item:
+        item["metadata"]["labels"]["chaosd.io/enabled"] = "false"
+    pass_minutes(scene, process, 6)
+    assert counts(process) == {"eligible": 1}

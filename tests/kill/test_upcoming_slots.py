@@ -7,8 +7,8 @@ import pytest
 
 from chaosd.config.model import Configuration, Select
 from chaosd.kill.expectation import kill_intervals
-from chaosd.kill.survey import survey_rates
 from chaosd.schedule.times import Cron, Every, MeanTime, Rate, slots
+from tests.support.rates import survey_rates
 from tests.support.scenes import troubles as on
 from tests.support.scenes.scene import Scene, configured, policy
 

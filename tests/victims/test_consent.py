@@ -9,7 +9,6 @@ from chaosd.config.take import Take
 from chaosd.daemon.explain import explain
 from chaosd.daemon.missing_consent import read_outlook
 from chaosd.k8s.owner_keys import ACTIONS, ALLOW_DATA_LOSS, ALLOW_OUTAGE, CHECK_PATH
-from chaosd.kill.survey import survey_rates
 from chaosd.ledger.ledger import Result
 from chaosd.reasons import Code
 from chaosd.sandbox.pods import Timings
@@ -17,6 +16,7 @@ from chaosd.sandbox.scenarios import witness
 from chaosd.schedule.times import MeanTime
 from tests.support import scenarios
 from tests.support.consent import TO_LOST_DATA, TO_LOST_JOBS, TO_OUTAGE, consent
+from tests.support.rates import survey_rates
 from tests.support.rollouts import add_rollout
 from tests.support.sandbox import Denial
 from tests.support.scenes import etcd_scene

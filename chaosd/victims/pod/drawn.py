@@ -16,6 +16,7 @@ from chaosd.victims.eligibility import (
     age_reasons,
     describe_mismatch,
     etcd_signs,
+    label_reasons,
 )
 from chaosd.victims.family import Family
 from chaosd.victims.helper_reach import (
@@ -88,14 +89,11 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
         """The reasons against one of its pods, apart from those of its node."""
         rules = self.rules
         workload = self.workload
-        # A pod's own labels override its workload's.
-        labels = {**workload.labels, **(workload.template.metadata.labels or {})}
-        mismatch = describe_mismatch(rules.select.labels, labels, pod.labels)
         pod_state = opt_in_state(pod, rules.scope)
         return (
             *opt_in_reasons(rules.opt_in, rules.state_of(workload), pod_state, self.namespace),
             *unaccepted_reasons(rules.scope, rules.state_of(workload), self.namespace, pod),
-            *((Reason(Code.LABELS_NOT_SELECTED, mismatch),) if mismatch else ()),
+            *label_reasons(rules.select.labels, workload, pod.labels),
             *self._permanent_reasons(pod),
             *rules.priority_reasons(workload, pod.spec.priority_class_name),
             *_state_reasons(pod),
