@@ -472,3 +472,14 @@ def test_it_does_not_erase_a_store_without_a_claim(annotations) -> None:
     assert "allow-data-loss" in str(ending.reasons)
     assert "witness" not in str(ending.reasons)
     assert [pod["metadata"]["uid"] for pod in scene.cluster.all("pods")] == before
+
+
+def test_only_what_a_plugin_lists_is_drawn() -> None:
+    """It may list fewer workloads than the class that it inherits from."""
+
+    def candidates(self: ChangedWorkloads, scope: Any, named: Any) -> Any:
+        return KIND.candidates(self, scope, named) if named else ()
+
+    choosy = type("Choosy", (KIND,), {"candidates": candidates})
+    scene = Scene(struck(), fill=on.web(3, opt_in=True))
+    assert installed(scene.leader(), choosy).attempt().result == "skipped"
