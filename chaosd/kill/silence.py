@@ -9,6 +9,7 @@ from datetime import datetime, timedelta
 from msgspec.structs import replace
 
 from chaosd.config.model import Configuration, Policy
+from chaosd.k8s.meta import LONG_AGO
 from chaosd.kill.admission import stop_reasons
 from chaosd.kill.context import Context
 from chaosd.kill.state import LastAttempt
@@ -18,7 +19,6 @@ from chaosd.ledger.store import LedgerVersion
 from chaosd.ledger.turns import NO_TURN, Turn, with_miss
 from chaosd.reasons import Code, Reason
 from chaosd.refusals import real_reasons
-from chaosd.schedule.times import Cron
 
 _CHECK_EVERY_SECONDS = 60.0
 _OVERDUE = timedelta(minutes=5)
@@ -37,6 +37,7 @@ class SilenceWatch:
         self._context = context
         self._checked_at = float("-inf")
         self._due: dict[Policy, datetime] = {}  # the scheduled time whose attempt is awaited
+        self._dry_at: dict[str, datetime] = {}  # when each policy was last seen as a dry run
 
     def record_misses(self, current: LedgerVersion) -> None:
         """Check once a minute, and write only what is new. Call this as often as you like."""
@@ -49,6 +50,10 @@ class SilenceWatch:
         if context.clock.doubt():
             return
         self._due = {it: at for it, at in self._due.items() if configuration.policy(it.name) is it}
+        self._dry_at = {
+            it.name: context.clock.now() if it.dry_run else self._dry_at.get(it.name, LONG_AGO)
+            for it in configuration.policies
+        }
         attempts = {
             policy: self._find_lost_attempt(current, configuration, policy)
             or context.work.attempts.get(policy.name)
@@ -56,9 +61,12 @@ class SilenceWatch:
         }
 
         def record(ledger: Ledger) -> Ledger:
-            turns = {it.name: ledger.turns[it.name] for it in attempts if it.name in ledger.turns}
+            now = context.clock.now()
+            kept = (policy.name for policy in attempts if policy.name in ledger.turns)
+            turns = {name: ledger.turns[name].without_times_after(now + _OVERDUE) for name in kept}
             for policy, attempt in attempts.items():
-                turns = _with_attempt(turns, policy, attempt)
+                was_live = attempt and self._dry_at[policy.name] < attempt.at <= now + _OVERDUE
+                turns = _with_attempt(turns, policy, attempt if was_live else None)
             return replace(ledger, turns=turns)
 
         if record(current.ledger).turns != current.ledger.turns:
@@ -72,23 +80,20 @@ class SilenceWatch:
         now = context.clock.now()
         leader = current.ledger.leader
         last = context.work.attempts.get(policy.name)
-        upcoming = context.plan.next_slots.get(policy.name)
         due = self._due.pop(policy, None)
         is_awaited = due and due <= now and not (last and last.at >= due)
         if due and is_awaited and now - due < _OVERDUE:
             self._due[policy] = due
             return None
-        if upcoming:
+        if upcoming := context.plan.next_slots.get(policy.name):
             self._due[policy] = upcoming
-            is_unplanned = now - upcoming > _OVERDUE  # the planner hangs, or keeps failing
-        else:
-            # A cron expression may have no time in the year that is planned.
-            is_unplanned = not isinstance(policy.schedule, Cron)
-        if not (is_awaited or is_unplanned) or not leader or now - leader.since < _OVERDUE:
+        is_unplanned = now - context.plan.until.get(policy.name, now) > _OVERDUE
+        has_no_workload = context.plan.rates.get(policy.name) == ()
+        is_lost = is_awaited or is_unplanned or has_no_workload
+        if not is_lost or not leader or now - leader.since < _OVERDUE:
             return None
         if stop_reasons(context.conditions(current), configuration, policy):
             return None
-        has_no_workload = is_unplanned and context.plan.rates.get(policy.name) == ()
         code = Code.NO_CANDIDATE if has_no_workload else Code.NOT_ATTEMPTED
         return LastAttempt(now, "", "skipped", (Reason(code),))
 

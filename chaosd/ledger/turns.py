@@ -59,6 +59,12 @@ class Turn(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The time of its last real kill."""
     misses: Misses | None = None
 
+    def without_times_after(self, latest: datetime) -> Turn:
+        """Drop what a clock that was ahead has written. It would hide all misses until then."""
+        killed_at = self.killed_at if self.killed_at and self.killed_at <= latest else None
+        misses = self.misses if self.misses and self.misses.last <= latest else None
+        return Turn(self.number, killed_at, misses)
+
 
 type Turns = Mapping[str, Turn]
 """By policy."""

@@ -129,7 +129,7 @@ def test_a_planner_that_hangs_is_a_miss() -> None:
     process.busy.add("plan")
     process.jobs.clear()
     scene.at(60, lambda: process.context.attempted("web", "pod", "", "unknown", ()))
-    scene.run(500)
+    scene.run(700)
     missed = misses(scene)
     assert missed
     assert missed.reason == "notAttempted"
@@ -165,3 +165,52 @@ def test_the_last_kill_outlasts_its_record_and_an_upgrade() -> None:
     process.step("lead", "observe")
     assert not scene.ledger().outcomes
     assert current_status(process.context).policies[0].last_kill == killed_at
+
+
+def test_a_new_policy_misses_nothing_before_it_is_planned() -> None:
+    scene, process = leading(on.shop, schedule=Cron("0 0 1 1 *"))
+    scene.run(400)
+    process.busy.add("plan")
+    scene.file.write(configured(policy("new", schedule=MeanTime(DAY, HOUR))), "second")
+    scene.run(70)
+    assert not scene.ledger().turns
+
+
+def test_a_schedule_with_no_time_in_the_next_year_misses_nothing() -> None:
+    scene, _ = leading(on.web(3, opt_in=True), schedule=MeanTime(36_500 * DAY, HOUR))
+    scene.run(400)
+    assert misses(scene) is None
+
+
+def test_a_survey_that_keeps_failing_is_a_miss() -> None:
+    scene, _ = leading(on.shop, schedule=MeanTime(DAY, HOUR))
+    scene.fault(do="status", status=500, path="/deployments$")
+    scene.run(400)
+    missed = misses(scene)
+    assert missed
+    assert missed.reason == "notAttempted"
+
+
+def test_an_old_dry_run_is_no_miss_once_the_policy_is_live() -> None:
+    yearly = Cron("0 0 1 1 *")
+    scene, process = leading(nothing, schedule=yearly, dry_run=True)
+    attempt_after(scene, process, HOUR)
+    scene.clock.advance(2 * DAY)
+    scene.file.write(configured(policy(schedule=yearly)), "second")
+    scene.run(70)
+    assert misses(scene) is None
+
+
+@pytest.mark.parametrize(
+    "turn",
+    [
+        Turn(killed_at=START + 400 * DAY),
+        Turn(misses=Misses(1, START + 400 * DAY, START + 400 * DAY, "tooLate")),
+    ],
+)
+def test_a_time_from_a_wrong_clock_hides_no_miss(turn: Turn) -> None:
+    scene, process = leading(nothing)
+    scene.rewrite(lambda ledger: replace(ledger, turns={"web": turn}))
+    for _ in range(2):
+        attempt_after(scene, process, DAY)
+    assert current_status(process.context).policies[0].silent
