@@ -3,7 +3,7 @@
 import dataclasses
 import heapq
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from itertools import groupby, islice
 from math import inf
@@ -107,14 +107,17 @@ def forecast(
     until: datetime,
     ledger: Ledger | None = None,
     fewest_pods: Mapping[str, int] | None = None,
+    *,
+    idle: Collection[str] = (),
 ) -> Iterator[PlannedKill]:
     """Predict the kills in (after, until], given the past kills in ``ledger``.
 
     Its halts and open intents don't count. Without a ledger, nothing was ever killed.
     ``fewest_pods`` has, by policy, how many pods its `take` is of its smallest workload.
+    The ``idle`` policies have no candidate: their attempts are listed, but use no turn or limit.
     """
     planned = policy_slots(configuration, seed, rates, after, until)
-    return _kills(planned, configuration, rates, ledger or Ledger(), fewest_pods or {})
+    return _kills(planned, configuration, rates, ledger or Ledger(), fewest_pods or {}, idle=idle)
 
 
 def quick_forecast(
@@ -154,22 +157,46 @@ def quick_forecast(
 
 def turn_warnings(configuration: Configuration, now: datetime) -> Iterator[str]:
     """Yield a warning for policies that are due together, if the limits don't allow them all."""
+    warned: set[str] = set()
+    for dry_run in (False, True):  # counted apart, by the same limits
+        policies = [policy for policy in configuration.policies if policy.dry_run == dry_run]
+        for names, _, kills in _cron_moments(configuration, policies, now):
+            allowed = len({kill.policy for kill in kills})
+            if 0 < allowed < len(names) and not warned.issuperset(names):
+                warned.update(names)
+                yield (
+                    f"{listed(names)} are due at the same time, and the limits allow {allowed} of"
+                    " them, so they take turns. To run each every time, give them different times"
+                )
+
+
+def share_left_by_turns(
+    configuration: Configuration, policies: Sequence[Policy], now: datetime
+) -> float:
+    """The share of these policies' `cron` attempts that the limits allow at the same moment."""
+    asked = allowed = 0
+    counts = {policy.name: policy.count for policy in policies}
+    unhalted = dataclasses.replace(configuration, halted=False)
+    for names, times, kills in _cron_moments(unhalted, policies, now):
+        asked += times * sum(counts[name] for name in names)
+        allowed += times * len(kills)
+    return allowed / asked if asked else 1.0
+
+
+def _cron_moments(
+    configuration: Configuration, policies: Sequence[Policy], now: datetime
+) -> Iterator[tuple[Sequence[str], int, Sequence[PlannedKill]]]:
+    """Yield each set of policies that are due together, how often, and its kills at such a time."""
     # Other schedules depend on the policy's name, and coincide only by chance.
-    crons = tuple(it for it in configuration.policies if isinstance(it.schedule, Cron))
+    crons = tuple(policy for policy in policies if isinstance(policy.schedule, Cron))
     until = now + timedelta(days=MAX_FORECAST_DAYS)
     planned = policy_slots(dataclasses.replace(configuration, policies=crons), "", {}, now, until)
-    warned: set[str] = set()
+    moments: dict[tuple[str, ...], list[list[Slot]]] = {}
     for _, group in groupby(islice(planned, MAX_FORECAST_SLOTS), lambda slot: slot.at):
-        together = {slot.policy: slot for slot in group}
-        if len(together) == 1 or warned.issuperset(together):
-            continue
-        kills = _kills(together.values(), configuration, {}, Ledger(), {})
-        if 0 < (allowed := len({kill.policy for kill in kills})) < len(together):
-            warned.update(together)
-            yield (
-                f"{listed(list(together))} are due at the same time, and the limits allow {allowed}"
-                " of them, so they take turns. To run each every time, give them different times"
-            )
+        together = list(group)
+        moments.setdefault(tuple(slot.policy for slot in together), []).append(together)
+    for names, alike in moments.items():
+        yield names, len(alike), list(_kills(alike[0], configuration, {}, Ledger(), {}))
 
 
 def _count_as_concurrent(policy: Policy, pods: int | None) -> int:
@@ -185,6 +212,8 @@ def _kills(
     rates: Mapping[str, Sequence[Rate]],
     ledger: Ledger,
     fewest_pods: Mapping[str, int],
+    *,
+    idle: Collection[str] = (),
 ) -> Iterator[PlannedKill]:
     """The kills of these slots, as in :func:`forecast`."""
     reservations = Reservations(ledger)
@@ -232,9 +261,10 @@ def _kills(
                 reasons += gap_reasons(simulated, policy, slot.workload, at, gap)
             if reasons:
                 continue
-            reservations.add(policy, at, pods)
-            begun[at] += in_progress
-            turns = take_turn(turns, policy.name)
+            if policy.name not in idle:
+                reservations.add(policy, at, pods)
+                begun[at] += in_progress
+                turns = take_turn(turns, policy.name)
             if is_named:
                 last_kills = dry if policy.dry_run else real
                 last_kills[workload_hash(slot.workload)] = LastKill(int(at.timestamp()), 0)

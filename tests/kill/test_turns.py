@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 
 from chaosd.config.model import Configuration, Limits, Select
-from chaosd.kill.forecast import forecast, turn_warnings
+from chaosd.kill.forecast import forecast, share_left_by_turns, turn_warnings
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from chaosd.schedule.times import Cron
@@ -82,3 +82,19 @@ def test_check_warns_once_of_policies_that_take_turns() -> None:
 )
 def test_check_does_not_warn_if_all_can_run(configuration: Configuration) -> None:
     assert not list(turn_warnings(configuration, START))
+
+
+def test_a_policy_without_candidates_takes_no_turn_in_the_plan() -> None:
+    until = START + timedelta(minutes=9)
+    planned = forecast(teams(Limits(concurrent=1)), "scene", {}, START, until, idle={"a"})
+    assert "".join(kill.policy for kill in planned if kill.policy != "a") == "bcbc"
+
+
+@pytest.mark.parametrize(
+    ("crons", "share"),
+    [(["0 10 * * *"] * 3, 1 / 3), (["0 10 * * *", "0 10 * * *", "0 11 * * *"], 2 / 3)],
+)
+def test_turns_leave_a_share_of_the_attempts(crons: list[str], share: float) -> None:
+    configuration = teams(Limits(concurrent=1), *crons)
+    left = share_left_by_turns(configuration, configuration.policies, START)
+    assert left == pytest.approx(share)
