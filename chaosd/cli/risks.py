@@ -2,7 +2,6 @@
 
 import os
 import sys
-from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -278,7 +277,10 @@ def _print_text(scan: _Scan, comparison: Comparison | None, *, show_all: bool) -
     most = _MAX_DETAILED_NEW_FINDINGS if comparison else _MAX_DETAILED_FINDINGS
     if comparison:
         counts, shown, _ = count_findings(comparison.new, inf)
-    shown, copies = _merge_copies(shown, inf if show_all else most)
+    copies: dict[str, list[Finding]] = {}
+    for finding in shown:
+        copies.setdefault(_without_place(finding), []).append(finding)
+    shown = count_findings(map(_merge_places, copies.values()), inf if show_all else most)[1]
     skipped_rules: dict[str, list[str]] = {}
     for rule, why in scan.coverage.skipped_rules.items():
         skipped_rules.setdefault(why, []).append(rule)
@@ -286,7 +288,7 @@ def _print_text(scan: _Scan, comparison: Comparison | None, *, show_all: bool) -
         "scan": scan,
         "counts": {name: count for name, count in counts.items() if count},
         "findings": shown,
-        "copies": copies,
+        "count_copies": lambda merged: sum(len(copies[_without_place(it)]) for it in merged),
         "comparison": comparison,
         "skipped_rules": skipped_rules,
         "unread": scan.unread if scan.files is None else [],
@@ -298,23 +300,9 @@ def _print_text(scan: _Scan, comparison: Comparison | None, *, show_all: bool) -
     print_page("risks.txt", scan.now, "UTC", fields)
 
 
-def _merge_copies(findings: list[Finding], most: float) -> tuple[list[Finding], Counter[str]]:
-    """Keep ``most`` findings of each rule. One that several files share gets all their places.
-
-    Also returns how many copies of each rule were merged into those.
-    """
-    places: dict[str, list[str]] = {}
-    firsts = []
-    for finding in findings:
-        same = places.setdefault(_without_place(finding), [])
-        firsts += [] if same else [finding]
-        same.append(finding.place)
-    merged, copies = [], Counter[str]()
-    for finding in count_findings(firsts, most)[1]:
-        same = places[_without_place(finding)]
-        merged.append(replace(finding, place=", ".join(filter(None, same))))
-        copies[finding.rule] += len(same) - 1
-    return merged, copies
+def _merge_places(same: Sequence[Finding]) -> Finding:
+    """Make one finding of those that several files share."""
+    return replace(same[0], place=", ".join(finding.place for finding in same if finding.place))
 
 
 def _without_place(finding: Finding) -> str:
