@@ -7,7 +7,7 @@ from chaosd.k8s.mesh import mesh_sidecars
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Container, Pod
 from chaosd.k8s.programs import STORE_COMMANDS, is_store_image
-from chaosd.k8s.roles import names_of
+from chaosd.k8s.roles import MAX_IMAGE_LENGTH, names_of
 
 _CACHE = "memcached"
 """No restart keeps its data, and no claim would help."""
@@ -71,8 +71,8 @@ def _is_store(container: Container) -> bool:
 
 def _may_be_store(container: Container) -> bool:
     """Whether it is a store, or its image has the name of one in it, as ``cp-kafka`` does."""
-    *folders, name = container.image.partition("@")[0].split("/")
-    words = name.partition(":")[0].split("-")
+    *folders, _ = container.image[:MAX_IMAGE_LENGTH].partition("@")[0].split("/")
+    words = names_of(container)[1].split("-")
     # Only its own name makes it a tool: an operator's folder also holds the stores that it runs.
     is_tool = not _TOOLS.isdisjoint(words)
     return _is_store(container) or (not is_tool and _names_store((*folders, *words)))

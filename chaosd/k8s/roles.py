@@ -5,7 +5,7 @@ import re
 from chaosd.k8s.pods import Container
 from chaosd.k8s.programs import PROGRAMS, Role, Trait, names_with
 
-__all__ = ["Role", "is_store", "names_of", "role_of"]
+__all__ = ["MAX_IMAGE_LENGTH", "Role", "is_store", "names_of", "role_of"]
 
 
 def _compile_names(role: Role) -> re.Pattern[str]:
@@ -17,12 +17,12 @@ def _compile_names(role: Role) -> re.Pattern[str]:
 
 _NAMES = {role: _compile_names(role) for role in Role if role is not Role.UNKNOWN}
 _STORES = names_with(Trait.STORE)
-_MAX_IMAGE_LENGTH = 512
+MAX_IMAGE_LENGTH = 512
 
 
 def names_of(container: Container) -> tuple[str, str]:
     """Return a container's name, and the last part of its image's name."""
-    image = container.image[:_MAX_IMAGE_LENGTH].partition("@")[0].rpartition("/")[2]
+    image = container.image[:MAX_IMAGE_LENGTH].partition("@")[0].rpartition("/")[2]
     return container.name, image.partition(":")[0]
 
 

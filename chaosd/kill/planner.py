@@ -51,7 +51,6 @@ class Planner:
         self._in_background = in_background
         self._surveys: RateSurveys  # set with the first plan
         self._fingerprint = ""
-        self._until: dict[str, datetime] = {}  # up to when each policy is planned
         self._rates: dict[str, Sequence[Rate]] = {}
         self._tried: dict[str, datetime] = {}  # when each policy's last plan began
         # The times of planned slots, and of the first one after these.
@@ -63,9 +62,9 @@ class Planner:
         context = self._context
         loaded = self._context.loaded
         configuration = loaded.configuration
-        before = self._until
+        before = context.plan.until
         if configuration is None or not context.leading or context.stopping:
-            self._until = {}
+            context.plan.until = {}
             return Planned((), context.after(_POLL_SECONDS), drop=bool(before))
         now = context.clock.now()
         # A plan that reaches further than this means that the clock was set back.
@@ -74,7 +73,7 @@ class Planner:
         drop = bool(before) and (changed or max(before.values()) > farthest)
         if drop or not before:
             self._fingerprint = loaded.fingerprint
-            self._until = {policy.name: now for policy in configuration.policies}
+            context.plan.until = {policy.name: now for policy in configuration.policies}
             self._rates = {}
             self._ahead = {}
             self._tried = {}
@@ -108,13 +107,13 @@ class Planner:
     def _is_due(self, policy: Policy, now: datetime) -> bool:
         if isinstance(policy.schedule, MeanTime) and policy.name not in self._surveys.newest:
             return False
-        return self._until[policy.name] - now <= _PLAN_AHEAD
+        return self._context.plan.until[policy.name] - now <= _PLAN_AHEAD
 
     def _plan(self, configuration: Configuration, policy: Policy, now: datetime) -> list[Slot]:
         """Plan a policy from the end of its last plan to its next survey. Raises CallFailed."""
         context = self._context
         name = policy.name
-        begin = self._until[policy.name]
+        begin = context.plan.until[policy.name]
         seed = context.seed(configuration)
         until = max(begin, now) + configuration.survey_every
         if surveyed := self._surveys.newest.get(name):
@@ -124,7 +123,7 @@ class Planner:
                 self._quiet_until.pop(name, None)
             self._rates[name] = surveyed.rates
         rates = self._rates.get(name, ())
-        self._until[name] = until
+        context.plan.until = {**context.plan.until, name: until}
         if until < self._quiet_until.get(name, until):
             return []  # the search for the next slot can go through a year, so it isn't repeated
         ahead = [at for at in self._ahead.get(name, ()) if now < at <= begin]

@@ -228,6 +228,8 @@ class PlanState:
 
     next_slots: Mapping[str, datetime] = field(default_factory=dict)
     """The next scheduled time of each policy."""
+    until: Mapping[str, datetime] = field(default_factory=dict)
+    """Up to when each policy is planned. It falls behind while planning hangs or fails."""
     kill_intervals: Mapping[str, float] = field(default_factory=dict)
     """The seconds to expect between two kills of each policy."""
     rates: Mapping[str, Sequence[Rate]] = field(default_factory=dict)

@@ -226,6 +226,20 @@ def test_the_plan_says_if_a_policy_selects_nothing(shop: Shop) -> None:
     assert "tuesdays: It selects no workload that it may kill" in shop.say("plan", file).out
 
 
+RIVAL = '  - {name: rival, target: pod, action: evict, schedule: {cron: "0 10 * * TUE"}}\n'
+
+
+def test_a_policy_that_selects_nothing_leaves_every_turn_to_the_others(shop: Shop) -> None:
+    file = config(shop.folder, FILE + "    select: {names: absent}\n" + RIVAL)
+    answer = shop.say("plan", file, "--from", FROM, "--days", "28", "--output", "json")
+    assert [kill["policy"] for kill in json.loads(answer.out)].count("rival") == 4
+
+
+def test_policies_that_take_turns_are_expected_to_share_their_kills(shop: Shop) -> None:
+    answer = shop.say("check", config(shop.folder, FILE + RIVAL), "--cluster")
+    assert "Expect about 1 kill a week" in answer.out
+
+
 @pytest.mark.parametrize("schedule", ["{every: 1h}", "{meanTimeBetweenKills: 6h}"])
 def test_a_take_in_percent_counts_the_pods_of_the_real_workloads(shop: Shop, schedule: str) -> None:
     scenarios.deployment(shop.server.cluster, "shop", "big", 10, opt_in=True)

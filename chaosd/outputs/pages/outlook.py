@@ -15,7 +15,7 @@ from chaosd.kill.expectation import (
     expect,
     kills_left_by_cooldown,
 )
-from chaosd.kill.forecast import describe_failure
+from chaosd.kill.forecast import describe_failure, share_left_by_turns
 from chaosd.kill.survey import ELIGIBLE, ReadCandidates, read_candidates
 from chaosd.ledger.verbs import verb
 from chaosd.reasons import Code
@@ -79,12 +79,23 @@ def outlook(
         selected = prospects.surveyed.selected
         if selected and (shortage := describe_shortage(scope, selected)):
             shortages[policy.name] = shortage
-    total = cap_by_global_limits(
-        configuration, sum(entry.a_week for entry in outlooks if not entry.dry_run)
-    )
+    total = _count_weekly_kills(configuration, outlooks, now)
     warnings = list_warnings(configuration)
     says = (*_sentences(configuration, outlooks, total, shortages, most), *warnings)
     return Outlook(tuple(outlooks), total, says)
+
+
+def _count_weekly_kills(
+    configuration: Configuration, outlooks: Sequence[PolicyOutlook], now: datetime
+) -> float:
+    """The real kills of all policies, which share the limits, and may have to take turns."""
+    pairs = zip(configuration.policies, outlooks, strict=True)
+    live = {policy: entry for policy, entry in pairs if entry.a_week and not entry.dry_run}
+    crons = [policy for policy in live if isinstance(policy.schedule, Cron)]
+    asked = sum(live[policy].expected.asked for policy in crons)
+    in_turn = asked * share_left_by_turns(configuration, crons, now)
+    lost = max(0.0, sum(live[policy].a_week for policy in crons) - in_turn)
+    return cap_by_global_limits(configuration, sum(it.a_week for it in live.values()) - lost)
 
 
 def list_warnings(configuration: Configuration) -> Iterator[str]:
