@@ -16,12 +16,18 @@ lazy from dateparser.timezone_parser import pop_tz_offset_from_string
 from chaosd.schedule.period import may_be_range
 
 _MAX_LENGTH = 100
+_DAY = timedelta(days=1)
 _NOT_A_TIME = "is not a time: write one like 2026-12-24 14:05, 14:05 or yesterday 2pm"
 _DISTANCE = re.compile(r"(?<=:[0-9]{2})[ (]+(([0-9]+[wdhms])+ ago|in ([0-9]+[wdhms])+|now)\)?$")
 """What the pages print after a time, such as ``5m ago``. It is stale by the time it is pasted."""
-_ZONE_NAME = re.compile(r"\b[A-Z][a-z]+(/[A-Z][-+\w]*)+|\b[A-Z]{3,4}\b(?![-+])")
-_NAME_AFTER_OFFSET = re.compile(r"(?<= [-+][0-9]{4}) [A-Z]{3,5}$")
-"""As Go prints a time: ``14:05:00 +0800 CST``."""
+_ZONE_NAME = re.compile(r"\b[A-Z][a-z]+(/[A-Z][-+\w]*)+|\b[A-Za-z]{2,3}\b(?![-+])")
+_NAME_AFTER_OFFSET = re.compile(r"(?<= [-+][0-9]{4}) [A-Z]{3,5}( m=\S+)?$")
+"""As Go prints a time: ``14:05:00 +0800 CST m=+0.1``."""
+_RANGE_OF_HOURS = re.compile(r"(^| )[0-9]{1,2} ?- ?[0-9]{1,2} ?([ap]m)?$", re.IGNORECASE)
+_PLAIN_NUMBER = re.compile(r"(?<![0-9])(?<!:[0-9]{2}[.,])[0-9]+(?![0-9.]* ?[smhdwy])")
+"""A number that is neither the fraction of a second, nor has a unit as in ``2 hours ago``."""
+_US_ZONES = {"ET": "New_York", "CT": "Chicago", "MT": "Denver", "PT": "Los_Angeles"}
+"""The library would give these their winter's offset all year."""
 _SHARED_ABBREVIATIONS = ("AST", "BST", "CST", "IST")
 """Each stands for several zones. IST, for example, is used in India, Ireland and Israel."""
 
@@ -40,18 +46,18 @@ class TypedTime(NamedTuple):
 def read_time(text: str, now: datetime, zone: str, *, prefers_past: bool = False) -> TypedTime:
     """Read a time or a day, which is in ``zone`` unless it names another.
 
-    With ``prefers_past``, one without a day or a year is the most recent. Raises ValueError with
-    the rest of a sentence that begins with the text.
+    With ``prefers_past``, one without a day or a year is the most recent. Otherwise it is today or
+    later. Raises ValueError with the rest of a sentence that begins with the text.
     """
     text = _DISTANCE.sub("", " ".join(text.split()))
     if len(text) > _MAX_LENGTH:
         raise ValueError(_NOT_A_TIME)
-    if ":" in text and may_be_range(f"on {text}"):
+    if may_be_range(f"on {text}") if ":" in text else _RANGE_OF_HOURS.search(text):
         raise ValueError("is not a time, but may be a range of hours: write only one time")
     local: tzinfo = ZoneInfo(zone)
     if not (reading := _read_iso(text)):
         text, local = _split_zone(text, local, now)
-        reading = _read_words(text, now.astimezone(local), prefers_past=prefers_past)
+        reading = _read_words(text.lower(), now.astimezone(local), prefers_past=prefers_past)
     at, is_day = reading
     if not 1970 < at.year < 2199:
         raise ValueError("is out of range: write a year from 1971 to 2198")
@@ -77,10 +83,12 @@ def _split_zone(text: str, local: tzinfo, now: datetime) -> tuple[str, tzinfo]:
     """Separate a time from the zone that it names, or else return ``local``."""
     text = _NAME_AFTER_OFFSET.sub("", text)
     for match in _ZONE_NAME.finditer(text):
-        name, rest = match[0], text.replace(match[0], "").replace("()", "")
+        name, rest = match[0].upper(), text.replace(match[0], "").replace("()", "")
         if "/" in name:
             with suppress(ZoneInfoNotFoundError, OSError):
-                return rest, ZoneInfo(name)
+                return rest, ZoneInfo(match[0])
+        if name in _US_ZONES:
+            return rest, ZoneInfo(f"America/{_US_ZONES[name]}")
         if name in _SHARED_ABBREVIATIONS:
             offsets = (now.replace(month=month, day=1).astimezone(local) for month in (1, 7))
             if own := next((at for at in offsets if at.tzname() == name), None):
@@ -103,9 +111,9 @@ def _read_words(text: str, now: datetime, *, prefers_past: bool) -> tuple[dateti
     if re.match("[0-9]{4}[-/.]", text):  # otherwise 2027-13-01 would be the 13th of January
         settings |= {"DATE_ORDER": "YMD", "STRICT_DATE_ORDER": "all"}
 
-    def read(**more: str) -> tuple[datetime, bool]:
+    def read(**more: object) -> tuple[datetime, bool]:
         with suppress(OverflowError):
-            data = DateDataParser(["en"], settings=more | settings).get_date_data(text)
+            data = DateDataParser(["en"], settings=settings | more).get_date_data(text)
             # A month, or "last night", is too vague. So is 14, which may be an hour or a day.
             is_vague = data.period != "time" and (data.period != "day" or text.isdecimal())
             if data.date_obj and not is_vague:
@@ -118,13 +126,30 @@ def _read_words(text: str, now: datetime, *, prefers_past: bool) -> tuple[dateti
         return at.replace(tzinfo=UTC), False
     if text.endswith("ago") and not is_day:
         return now.astimezone(UTC) - (now.replace(tzinfo=None) - at), False
-    swapped, _ = read(DATE_ORDER="DMY")
+    swapped, _ = read(DATE_ORDER=settings.get("DATE_ORDER", "DMY"))
     if at.day != at.month and (swapped.day, swapped.month) == (at.month, at.day):
         raise ValueError(
             f"is ambiguous, because it may be {at:%B} {at.day} or {swapped:%B} {swapped.day}:"
             f" write {at:%F} or {swapped:%F}"
         )
-    # Asked for the past at once, the library would take "Friday" on a Friday for last week's.
-    if prefers_past and at.replace(tzinfo=at.tzinfo or now.tzinfo) > now:
-        return read(PREFER_DATES_FROM="past")
-    return at, is_day
+    if _is_guessed(at, text, now):
+        raise ValueError(_NOT_A_TIME)
+    # Asked for a direction at once, the library would never take "Friday" on a Friday for today.
+    if not prefers_past:
+        return read(PREFER_DATES_FROM="future") if at.date() < now.date() else (at, is_day)
+    if at.replace(tzinfo=at.tzinfo or now.tzinfo).timestamp() <= now.timestamp():
+        return at, is_day
+    earlier, _ = read(PREFER_DATES_FROM="past")
+    # On the first of a month, the library goes back to the wrong month for a time without a day.
+    if earlier != at and read(RELATIVE_BASE=settings["RELATIVE_BASE"] - _DAY)[0] == at - _DAY:
+        return at - _DAY, is_day
+    # Today's date with a later hour is more likely in another time zone than a year old.
+    is_today = at.date() == now.date() and at - earlier > 7 * _DAY
+    return at if is_today else earlier, is_day
+
+
+def _is_guessed(at: datetime, text: str, now: datetime) -> bool:
+    """Whether the library dropped a number, as in ``today 9``, or made ``Jan 7 14`` a year."""
+    numbers = {int(number) for number in _PLAIN_NUMBER.findall(text)}
+    used = {*at.timetuple()[:6], at.year % 100, at.hour % 12 or 12}
+    return not numbers <= used or (abs(at.year - now.year) > 1 and at.year not in numbers)

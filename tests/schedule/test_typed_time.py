@@ -50,6 +50,9 @@ def read(text: str, zone: str = ZONE, now: datetime = NOW) -> str:
         ("2027-01-07T14:05:00.123456789Z", "2027-01-07 14:05"),
         ("2027-01-07 14:05:00 +0100 CET", "2027-01-07 13:05"),  # Go
         ("2027-01-07 14:05:00 +0800 CST", "2027-01-07 06:05"),
+        ("2027-01-07 14:05:00.123 +0000 UTC m=+1.2", "2027-01-07 14:05"),
+        ("2026-07-01 14:05 ET", "2026-07-01 18:05"),
+        ("Jan 7, 21:00", "2027-01-08 05:00"),  # an hour ahead, and not a year ago
         ("Thu, 07 Jan 2027 14:05:00 -0500", "2027-01-07 19:05"),  # kubectl describe
         ("Thu Jan  7 14:05:00 UTC 2027", "2027-01-07 14:05"),  # date
         *((text, "2027-01-05 03:53") for text in ("1799121200", "1799121200000")),
@@ -77,6 +80,23 @@ def test_a_day_is_all_of_it(text: str) -> None:
     assert (f"{first:%d %T}", f"{last:%d %T}", is_day) == ("06 08:00:00", "07 07:59:59", True)
 
 
+@pytest.mark.parametrize("day", ["2027-01-01", "2027-03-01", "2027-08-01", "2027-12-31"])
+def test_the_last_and_the_next_time_are_found_across_months(day: str) -> None:
+    now = datetime.fromisoformat(f"{day}T09:30Z")
+    yesterday, tomorrow = (now.replace(minute=0) + timedelta(days=days) for days in (-1, 1))
+    for text in ("14:05", "2:05pm", "yesterday 14:05", f"{yesterday:%A} 14:05"):
+        assert read(text, "UTC", now) == f"{yesterday:%F} 14:05", text
+    for text in ("tomorrow 9am", f"{tomorrow:%A} 9:00", f"{tomorrow:%b %d} 9:00"):
+        assert read_time(text, now, "UTC").first == tomorrow, text
+    assert read_time("8:00", now, "UTC").first == now - timedelta(minutes=90)
+    assert read_time("yesterday 9:00", now, "UTC").first == yesterday
+
+
+def test_a_time_in_the_repeated_hour_is_today_once_it_has_first_passed() -> None:
+    now = datetime(2026, 10, 25, 1, 30, tzinfo=UTC)
+    assert read("02:45", "Europe/Berlin", now) == "2026-10-25 00:45"
+
+
 def test_a_distance_is_real_time_when_the_clocks_change() -> None:
     assert read("3h ago", "Europe/Berlin", datetime(2026, 10, 25, 2, tzinfo=UTC)).endswith("23:00")
 
@@ -93,6 +113,10 @@ def test_a_shared_abbreviation_is_that_of_the_configured_zone() -> None:
         ("03.04.26 14:05", "may be March 4 or April 3"),
         ("03/04", "may be March 4 or April 3"),
         ("14:05 IST", "several time zones are called IST"),
+        ("14:05 bst", "several time zones are called BST"),
+        *((text, "may be a range of hours") for text in ("2-3pm", "14-15", "yesterday 9 - 11")),
+        *((text, "is not a time") for text in ("yesterday 14.05", "today 9")),
+        *((text, "is not a time") for text in ("Jan 7 14", "7 Jan 14h", "26-12-24 14:05")),
         ("09:00-12:00", "may be a range of hours"),
         ("2027-01-07 09:00-12:00", "may be a range of hours"),
         *((text, "is not a time") for text in ("14", "1405", "January", "last night", "soon", "")),
