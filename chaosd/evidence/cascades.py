@@ -256,7 +256,8 @@ def count_placebo(placebos: CascadePlacebos, bystanders: Bystanders) -> CascadeP
     if not bystanders.watched:
         return placebos
     # Nothing was killed, so all runs are judged as kills of one victim.
-    recent = (bystanders, *placebos.recent)[:MAX_KILLS]
+    # Nobody asks about such a run, so the ledger needn't keep its namespaces.
+    recent = (replace(bystanders, namespaces=()), *placebos.recent)[:MAX_KILLS]
     hurt_now = {hurt.workload for hurt in bystanders.hurt}
     is_accused = any(
         falls.is_weakness and falls.workload in hurt_now for falls in find_falls(recent)
