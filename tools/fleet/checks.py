@@ -81,7 +81,7 @@ class Truth:
         fixed = {fix.chart for fix in self.fixes if fix.at < report.now}
         expected = {(chart, code) for chart, code in CHARTS.items() if chart not in fixed}
         first = report.overview.causes[: len(expected)]
-        named = {cause.code: cause.origin or "" for cause in first}
+        named = {cause.code: ", ".join(cause.origins.values()) for cause in first}
         return all(f"from chart {chart}" in named.get(code, "") for chart, code in expected)
 
     def count_confirmed(self, at: datetime) -> int:

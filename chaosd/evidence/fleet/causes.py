@@ -14,6 +14,7 @@ Failed calls are attributed to each weakness of the same kill that can break a n
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from typing import Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -95,16 +96,25 @@ class Cause(Struct, frozen=True, rename="camel"):
         return f"{self.code}-{self.action}" if self.action else self.code
 
     @property
-    def origin(self) -> str | None:
-        """Where one change fixes several services, such as "190 from chart base-service"."""
+    def origins(self) -> dict[str, str]:
+        """Where one change fixes several services, such as "190 from chart base-service".
+
+        Each key is the name of those services in URLs.
+        """
         least = max(2, self.services * _MIN_CHART_SHARE)
         charts = [chart for chart in self.charts[:_MAX_CHARTS_NAMED] if chart.services >= least]
         from_charts = sum(chart.services for chart in charts)
         owner = self.owners[0]
         # Name the charts if they cover most services, or as many as the largest owner has.
         if from_charts > self.services / 2 or from_charts >= owner.services:
-            return ", ".join(self._describe(chart, "from chart") for chart in charts)
-        return self._describe(owner, "owned by") if owner.services > 1 else None
+            return {self.id_of("chart", it.name): self._describe(it, "from chart") for it in charts}
+        if owner.services > 1:
+            return {self.id_of("owner", owner.name): self._describe(owner, "owned by")}
+        return {}
+
+    def id_of(self, share: Literal["chart", "owner"], name: str) -> str:
+        """The name in URLs of those services that have one chart, or one owner."""
+        return f"{self.id}.{share}-{workload_hash(name)}"
 
     def _describe(self, share: Share, relation: str) -> str:
         count = "all" if share.services == self.services else f"{share.services:,}"
@@ -115,7 +125,7 @@ class Cause(Struct, frozen=True, rename="camel"):
         """The affected services: the only one by name, or a count with its origin."""
         if self.services == 1:
             return self.workloads[0]
-        return ", ".join(filter(None, (several(self.services, "service"), self.origin)))
+        return ", ".join((several(self.services, "service"), *self.origins.values()))
 
     @property
     def harm(self) -> str | None:

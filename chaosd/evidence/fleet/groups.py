@@ -35,6 +35,8 @@ def _list_groups(evidence: Evidence) -> Iterator[tuple[str, str, _IsMember]]:
     for cause in evidence.overview.causes:
         yield cause.id, cause.title, _is_among(cause.workloads)
         yield f"{cause.id}.failed", f"{cause.title}: did not survive", _has_failed_for(cause)
+        for origin, words in cause.origins.items():
+            yield origin, f"{cause.title}: {words}", _is_from(cause, origin)
     for heading, groups in evidence.overview.groups:
         for group in groups:
             yield group.code, f"{heading}: {group.in_short}", _is_among(group.workloads)
@@ -46,6 +48,17 @@ def _list_groups(evidence: Evidence) -> Iterator[tuple[str, str, _IsMember]]:
 def _is_among(workloads: tuple[str, ...]) -> _IsMember:
     names = set(workloads)
     return lambda service: service.workload in names
+
+
+def _is_from(cause: Cause, origin: str) -> _IsMember:
+    has_cause = _is_among(cause.workloads)
+
+    def is_member(service: Judgement) -> bool:
+        chart = cause.id_of("chart", service.chart or "")
+        owner = cause.id_of("owner", service.owner_or_namespace)
+        return has_cause(service) and origin in (chart, owner)
+
+    return is_member
 
 
 def _has_failed_for(cause: Cause) -> _IsMember:

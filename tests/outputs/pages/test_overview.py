@@ -56,7 +56,7 @@ def test_lost_data_comes_first_then_failures_then_numbers():
         "     terminationGracePeriodSeconds: 40",
         "     containers: [{name: CONTAINER,",
         "       lifecycle: {preStop: {sleep: {seconds: 10}}}}]",
-        "   Example: chaosd report search/Deployment/base.0",
+        "   Full patch: chaosd report search/Deployment/base.0",
         "3. Doesn't exit on SIGTERM: 40 services, all from chart java",
         "   Fix: Finish work and exit on SIGTERM.",
         "   Example: chaosd report shop/Deployment/java.0",
@@ -80,11 +80,21 @@ def test_a_patch_is_printed_only_for_those_that_it_fits():
     mixed = fleet_of(*usual, *of_chart("base", 1, drops(grace=300), namespace="search"))
     assert mixed.overview.causes[0].remedy is None
     assert "5 of them (the rest differ):\n     terminationGracePeriodSeconds: 40" in report(mixed)
-    assert "Example: chaosd report shop/" in report(mixed)
+    assert "Full patch: chaosd report shop/" in report(mixed)
     assert "For 5 of them (the rest differ):" in view(mixed).words
     split = fleet_of(*usual, *of_chart("base", 5, drops(grace=300), namespace="search"))
     assert "terminationGracePeriodSeconds" not in report(split)
     assert "No single patch fits all." in view(split).words
+
+
+def test_the_count_of_a_chart_leads_to_its_services():
+    base, other = of_chart("base", 5, drops()), of_chart("other", 3, drops())
+    fleet = fleet_of(*base, *other, *of_chart("base", 2, namespace="search"))
+    links = {words: it["href"] for tag, it, words in view(fleet).contents if tag == "a"}
+    for count, chart in ((5, "base"), (3, "other")):
+        group = links[f"{count} from chart {chart}"].partition("group=")[2]
+        rows = lay_out(fleet, Selection(group=group)).matching
+        assert [row.chart for row in rows] == [chart] * count
 
 
 def test_a_chart_that_few_share_does_not_hide_the_owner():
@@ -116,7 +126,7 @@ def test_many_causes_fit_a_screen_and_the_rest_can_be_listed():
     evidence = fleet_of(*map(upgrade_kill, kills))  # as read: two codes need their real errors
     assert len(report(evidence).splitlines()) <= 30  # the other lines need room too
     assert f"And {len(WEAKNESSES) - 5} more causes: chaosd report --verbose" in report(evidence)
-    assert report(evidence, with_names=True).count("Example:") == len(WEAKNESSES)
+    assert report(evidence, with_names=True).count(": chaosd report shop/") == len(WEAKNESSES)
 
 
 def test_a_cause_links_to_its_workloads_within_the_selection():
