@@ -9,7 +9,7 @@ from chaosd.config.model import COMPONENTS, Configuration, pod_of_url
 from chaosd.daemon.names import Names
 from chaosd.daemon.near_names import MAX_NEAR, NearNames
 from chaosd.daemon.wiring import Connection
-from chaosd.history.answer import Answer, Place, Question, look_up
+from chaosd.history.answer import NEVER_WATCHED, Answer, Place, Question, look_up
 from chaosd.k8s.meta import API_GROUPS, CONTROL_PLANE, SYSTEM_NAMESPACE, plural_of
 from chaosd.k8s.names import CLUSTER_SCOPED, describe_unknown_kind
 from chaosd.ledger.ledger import Ledger
@@ -69,6 +69,8 @@ def was_it_chaosd(
         if not near and (beside := ask(Place(namespace))).count:
             near = (_name_match(Place(namespace), beside),)
             doubts.append(f"a kill may have hit one of its members: ask about {near[0]}")
+    jobs = [] if doubts or answer.unsure else _find_jobs(place, near_names)
+    doubts += (doubt for job in jobs for doubt in ask(job).unsure)
     # A doubt about the name matters more than any about the records.
     return replace(answer, unsure=(*doubts, *answer.unsure), known=is_known, near=near)
 
@@ -89,6 +91,16 @@ def _find_name_without_namespace(place: Place, names: Names) -> Place | None:
     # A single word is parsed as a namespace, which comes first if there is one.
     is_name = place.namespace and not names.is_namespace(place.namespace)
     return Place(name=place.namespace) if is_name else None
+
+
+def _find_jobs(place: Place, near_names: NearNames) -> list[Place]:
+    """The Jobs and CronJobs that a name without a kind can mean, also as one of their pods."""
+    if place.kind or not place.name:
+        return []
+    meant = near_names.find_named(place)
+    if owner := near_names.read_workload_of(place):
+        meant.add(Place(owner.namespace, owner.kind, owner.name))
+    return sorted((it for it in meant if it.kind in NEVER_WATCHED), key=str)
 
 
 def _list_member_namespaces(place: Place, configuration: Configuration | None) -> Iterator[str]:

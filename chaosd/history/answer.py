@@ -33,7 +33,7 @@ DEFAULT_LIMIT = 20
 _TOKEN = re.compile(r"([0-9]{1,11})-(.+)")
 _ON_EVERY_NODE = ("", POD, "DaemonSet", ETCD, CONTROL_PLANE)
 """The kinds whose pods may stay on a drained node; "" is any kind."""
-_NEVER_WATCHED = ("Job", "CronJob")
+NEVER_WATCHED = ("Job", "CronJob")
 """Their pods stop being Ready whenever they finish, so that shows no harm."""
 
 
@@ -103,7 +103,7 @@ class Place(Struct, frozen=True):
         if self.kind == NODE or (self.kind == ETCD and self.name in kill.etcd):
             return True
         watched = kill.shown.bystanders.namespaces if kill.shown.bystanders else ()
-        return self.namespace in watched and self.kind not in _NEVER_WATCHED
+        return self.namespace in watched and self.kind not in NEVER_WATCHED
 
     def may_have_unnamed_pods_in(self, kill: Kill) -> bool:
         """Whether a kill may have taken down pods of this place without recording their names.

@@ -140,3 +140,14 @@ def test_the_overview_reads_an_old_kill_once_and_works_without_it(tmp_path: Path
         journal.clear()
         assert f"kills/{old[-1].id}" in daemon.html("/")
         assert not journal.requests
+
+
+def test_a_job_is_never_watched_under_any_of_its_names(leader: Served) -> None:
+    began = finish(leader)["at"]
+    scenarios.cron_job(leader.site.cluster, "shop", "mail")
+    scenarios.job(leader.site.cluster, "shop", "import")
+    scenarios.settle(leader.site.cluster)
+    pods = ClusterClient(leader.daemon.connection.api).pods("shop", "")
+    pod = next(it.name for page in pods for it in page if it.name.startswith("import-"))
+    for target in ("mail", "shop/mail", "shop/import", f"shop/{pod}"):
+        assert "may not have watched" in words(leader, target=target, since=began), target
