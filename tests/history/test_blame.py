@@ -132,7 +132,7 @@ def test_history_and_status_say_that_a_reboot_did_not_follow() -> None:
     kill, view = Kill.of(intent), KillView.of(intent)
     assert kill is not None
     assert re.fullmatch(
-        f"NOT MEASURED {kill.workload}, drain .* Reboot refused: .* with pods of .*",
+        f"NOT MEASURED {kill.workload}, drain .* Reboot refused: .* its pods here .*",
         in_history(kill),
     )
     assert (view.action, view.detail.partition(":")[0]) == ("drain", "reboot refused")
