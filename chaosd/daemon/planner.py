@@ -8,13 +8,13 @@ from msgspec import Struct
 
 from chaosd.calls import CallFailed
 from chaosd.config.model import Configuration, Policy
+from chaosd.daemon.rate_surveys import RateSurveys, RunInBackground, run_now
 from chaosd.k8s.meta import LONG_AGO
 from chaosd.kill.admission import MAX_LATE
 from chaosd.kill.context import Context
 from chaosd.kill.expectation import kill_intervals
 from chaosd.kill.forecast import WEEK, YEAR, slot_order
 from chaosd.kill.log_events import Operation
-from chaosd.kill.rate_surveys import RateSurveys, RunInBackground, run_now
 from chaosd.schedule.times import MeanTime, Rate, Slot, slots
 
 _RETRY_SECONDS = 5.0

@@ -11,6 +11,7 @@ from chaosd.daemon.failure_watch import FailureWatch
 from chaosd.daemon.features import add_evidence, add_measuring, add_messages, add_page
 from chaosd.daemon.loop import Loop
 from chaosd.daemon.preflight import Preflight
+from chaosd.daemon.rate_surveys import RunInBackground, run_now
 from chaosd.daemon.scheduler import Timetable
 from chaosd.daemon.surveyor import Surveyor
 from chaosd.daemon.web import Answers
@@ -20,7 +21,6 @@ from chaosd.interfaces import Settings
 from chaosd.kill.context import Context
 from chaosd.kill.lead import Lead
 from chaosd.kill.observer import Observer
-from chaosd.kill.rate_surveys import RunInBackground, run_now
 from chaosd.kill.reload import Reload
 from chaosd.kill.state import NOT_READ
 from chaosd.outputs.logs.reporter import Reporter

@@ -7,7 +7,6 @@ So does the surveyor every few minutes, because the next attempt may come weeks 
 
 from collections import Counter
 from collections.abc import Container, Mapping, Sequence
-from threading import Lock
 
 from chaosd.config.model import Policy
 from chaosd.kill.survey import ELIGIBLE
@@ -18,23 +17,23 @@ _MAX_PER_POLICY = 500
 
 
 class Refused:
-    """The candidates that were refused for a lasting reason. Thread-safe."""
+    """The candidates that were refused for a lasting reason.
+
+    If an attempt and the surveyor write at once, one change is lost until that check is repeated.
+    """
 
     def __init__(self) -> None:
         self._by_name: dict[str, tuple[Policy, Mapping[str, Code]]] = {}
-        self._writing = Lock()
 
     def note(self, policy: Policy, named: str | None, codes: Mapping[str, Code]) -> None:
         """Store what an attempt found. One for a ``named`` candidate says nothing of the others."""
-        with self._writing:
-            kept = [pair for pair in self.of(policy).items() if named not in (None, pair[0])]
-            self._by_name[policy.name] = policy, dict([*kept, *codes.items()][-_MAX_PER_POLICY:])
+        kept = [pair for pair in self.of(policy).items() if named not in (None, pair[0])]
+        self._by_name[policy.name] = policy, dict([*kept, *codes.items()][-_MAX_PER_POLICY:])
 
     def forget(self, policy: Policy, workloads: Container[str]) -> None:
         """Count these as a survey does again."""
-        with self._writing:
-            kept = {name: code for name, code in self.of(policy).items() if name not in workloads}
-            self._by_name[policy.name] = policy, kept
+        kept = {name: code for name, code in self.of(policy).items() if name not in workloads}
+        self._by_name[policy.name] = policy, kept
 
     def correct_counts(
         self, policy: Policy, counts: Mapping[str, int], rates: Sequence[Rate] | None

@@ -9,7 +9,6 @@ kill may happen.
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
-from threading import Lock
 from typing import Protocol
 
 from msgspec import Struct
@@ -188,10 +187,9 @@ class WorkState:
     attempts: Mapping[str, LastAttempt] = field(default_factory=dict)
     """The newest attempt of each policy. ``Context.attempted`` writes it in the leader, and
     ``Lead`` copies it from the Lease in a standby."""
-    surveys: Mapping[str, Survey] = field(default_factory=dict)
-    """The newest count of each policy's candidates. Written by ``Context.surveyed``."""
-    surveys_lock: Lock = field(default_factory=Lock)
-    """For writing ``surveys``, which attempts, the planner and the surveyor all do."""
+    surveys: dict[str, Survey] = field(default_factory=dict)
+    """The newest count of each policy's candidates. Attempts, the planner and the surveyor all
+    write it, one key at a time. So copy it before you iterate."""
 
 
 @dataclass(slots=True)

@@ -903,7 +903,7 @@ def _policies(
 def _correct_surveys(context: Context) -> dict[str, Survey]:
     """Each policy's newest survey, with what its last attempts found."""
     surveys = {}
-    for name, survey in context.work.surveys.items():
+    for name, survey in context.work.surveys.copy().items():
         if policy := context.policy(name):
             rates = context.plan.rates.get(name)
             counts = context.refused.correct_counts(policy, survey.counts, rates)

@@ -8,11 +8,11 @@ import pytest
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.config.model import Action, Select, TargetKind
+from chaosd.daemon.planner import Planner
 from chaosd.daemon.preflight import Preflight
 from chaosd.daemon.surveyor import Surveyor
 from chaosd.k8s.selector import Selector
 from chaosd.kill.forecast import policy_slots
-from chaosd.kill.planner import Planner
 from chaosd.kill.survey import share_survey, survey
 from chaosd.notify.witnesses import WitnessRoll
 from chaosd.sandbox.scenarios import TemplateOptions

@@ -2,8 +2,8 @@
 
 from datetime import timedelta
 
+from chaosd.daemon.planner import Planner
 from chaosd.kill.admission import MAX_LATE
-from chaosd.kill.planner import Planner
 from chaosd.schedule.times import Every
 from tests.support.scenes.scene import Scene, configured, policy
 
