@@ -801,4 +801,4 @@ def workload_hash(workload: str) -> str:
     A collision (1 in 2 million at 15,000 workloads) can only make a cooldown longer, never
     shorter.
     """
-    return hashlib.sha256(workload.encode()).hexdigest()[:12]
+    return hashlib.sha256(workload.encode(errors="replace")).hexdigest()[:12]
