@@ -104,7 +104,7 @@ def test_json_counts_what_it_leaves_out_and_one_policy_is_whole(shop: Shop, tmp_
     (alone,) = ask(shop, *arguments, "--policy", "p99")[0].json["policies"]
     assert "--policy NAME" in answer.err
     assert (len(alone["workloads"]), alone["unlisted"]) == (183, 0)
-    assert (len(among_many["workloads"]), among_many["unlisted"]) == (101, 82)
+    assert (len(among_many["workloads"]), among_many["unlisted"]) == (11, 172)
     assert among_many["counts"] == alone["counts"] == {"eligible": 1, "labelsNotSelected": 182}
     assert all(workload in alone["workloads"] for workload in among_many["workloads"])
     assert answer.json["summary"]["spared"] == 83
