@@ -197,5 +197,6 @@ def test_a_list_that_is_cut_keeps_the_victim(scene: Scene) -> None:
     explainer = Explainer(
         crowded, daemon.targets, daemon.guards, Ledger(), {"all": ()}, daemon.clock
     )
+    explainer.targets = daemon.targets  # these copies only crowd the answer: don't survey for them
     (listed,) = next(explainer.everything()).workloads
     assert listed.victims
