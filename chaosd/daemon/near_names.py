@@ -116,7 +116,9 @@ class NearNames:
     def _is_known_namespace(self, name: str) -> bool:
         if self._names.is_namespace(name):
             return True
-        return self._names.read_existence(name) is None and any(self._list_workloads(name))
+        # The name may be no namespace at all, so a refusal there says nothing about a permission.
+        workloads = self._list_kinds(resources.WORKLOADS, name, "", is_guess=True)
+        return self._names.read_existence(name) is None and any(workloads)
 
     def _list_namespaces(self) -> Iterator[str]:
         with suppress(Forbidden):
@@ -132,7 +134,13 @@ class NearNames:
         return self._list_kinds(kinds, place.namespace, fields)
 
     def _list_kinds(
-        self, kinds: Iterable[str], namespace: str, fields: str, *, only_topmost: bool = False
+        self,
+        kinds: Iterable[str],
+        namespace: str,
+        fields: str,
+        *,
+        only_topmost: bool = False,
+        is_guess: bool = False,
     ) -> Iterator[WorkloadKey]:
         served = {**resources.WORKLOADS, POD: resources.PODS, NODE: resources.NODES}
         for kind, where in product(kinds, (namespace,) if namespace else self._namespaces):
@@ -143,7 +151,8 @@ class NearNames:
                     if not (only_topmost and item.owner):
                         yield WorkloadKey(item.namespace, kind, item.name)
             except Forbidden:
-                self.forbidden.add(kind)
+                if not is_guess:
+                    self.forbidden.add(kind)
 
 
 def _compare(typed: str, name: str) -> float:
