@@ -2,11 +2,13 @@
 
 import signal
 import sys
+from datetime import timedelta
 
 import pytest
 import yaml
 
 from chaosd.sandbox import scenarios
+from chaosd.sandbox.pods import WARM_UP
 from tests.support.sandbox import Rule
 from tests.support.waiting import until
 from tests.tryout.laptop import CONTEXT, WEB, Laptop
@@ -50,6 +52,25 @@ def test_failures_at_the_url_end_in_the_patch(laptop: Laptop) -> None:
     assert container["lifecycle"]["preStop"]["sleep"]["seconds"] > 6
     assert "chaosd report" not in answer.out
     assert (laptop.writes, terminal.dialed) == (["eviction"], {API_SERVER, laptop.ip})
+
+
+@needs_pod_addresses
+@pytest.mark.timeout(300)
+def test_a_new_pod_that_fails_while_the_old_one_sleeps_is_ready_too_early(laptop: Laptop) -> None:
+    container = {
+        "ports": [scenarios.HTTP],
+        "readinessProbe": {"httpGet": {"path": "/ready", "port": scenarios.HTTP["containerPort"]}},
+        "lifecycle": {"preStop": {"sleep": {"seconds": 20}}},
+    }
+    spec = scenarios.service(laptop.cluster, "shop", "cold")["spec"]
+    with laptop.cluster.backdated(timedelta(minutes=1)):
+        laptop.deploy("cold", container=container)
+    with laptop.cluster.edit("deployments.apps", "shop", "cold") as item:
+        item["spec"]["template"]["metadata"]["annotations"] = {WARM_UP: "14"}
+    url = f"http://{spec['clusterIP']}:{spec['ports'][0]['port']}/products"
+    answer = laptop.say("try", "shop/Deployment/cold", "--confirm", CONTEXT, "--url", url)
+    assert answer.code == 3, answer
+    assert "Make the readiness probe of container" in " ".join(answer.out.split())
 
 
 @pytest.mark.timeout(300)

@@ -87,7 +87,9 @@ def with_front_door(
     server, unprobed = evicted.server, evicted.serving.why_unprobed
     # A probe that connects rules out a closed port, so the stop is then the likelier cause.
     is_stop_likelier = server.gates and clues.failures_at_stop
-    if result.is_url and unprobed and clues.has_failed_with_successor and not is_stop_likelier:
+    may_be_early = unprobed and clues.has_failed_with_successor and not is_stop_likelier
+    is_early = clues.is_successor_at_fault and result.served is Served.NO
+    if result.is_url and (is_early or may_be_early):
         # A pod that is Ready too early looks like a lag, and no sleep helps it. It gets no patch:
         # the URL's path may not be the pod's, and a wrong probe would keep every pod unready.
         suspected.append(wording.describe_early_successor(result, server.name, unprobed))

@@ -56,6 +56,7 @@ class DoorSamples:
         self._dialer: Dialer | None = None
         self._victim_ended_at: float | None = None
         self._successor_ready_at: float | None = None
+        self._successor_unready_at = api.clock.boot()  # when a read last began that didn't show it
         self._is_readiness_path = False
         self._staying_uids: frozenset[str] = frozenset()  # the other pods that were seen Ready
         self._uids_before_kill: frozenset[str] = frozenset()
@@ -136,8 +137,11 @@ class DoorSamples:
         while not self._stopped.is_set():
             if why := self._plan.why_stopped():
                 raise NotChecked(why, DoorCause.INCONCLUSIVE)
+            read_at = clock.boot()
             pods = entrance.refresh()
             self._note_pods(pods, victim)
+            if self._successor_ready_at is None:
+                self._successor_unready_at = read_at
             others = filter(entrance.may_call_pod, self._staying_uids)
             dialer.controls = {uid: pods[uid].status.pod_ip for uid in others}
             if self._caller and self._caller.stop_reason:
@@ -197,6 +201,9 @@ class DoorSamples:
             sleep_seconds=self.evicted.hook_sleep_seconds if self.evicted else 0.0,
             ended_at=None if ended_at is None else ended_at - kill_at,
             successor_ready_at=None if ready_at is None else ready_at - kill_at,
+            successor_seen_within=0.0
+            if ready_at is None
+            else ready_at - self._successor_unready_at,
             is_readiness_path=self._is_readiness_path,
         )
 

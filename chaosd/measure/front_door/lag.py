@@ -5,7 +5,8 @@ eviction, and when the *victim* (the evicted pod) stopped. :func:`judge_tries` g
 results, which is stored with the kill:
 
 - Served: no try failed, and there were enough tries to have seen a failure.
-- Not served: tries failed in a way that the victim's stop explains.
+- Not served: tries failed in a way that the victim's stop explains. At the URL of ``chaosd try``,
+  so does the start of its replacement, which the daemon would call directly.
 - Not measured: anything else. A rate limit or background errors must not get a workload blamed.
 
 The last functions help to choose a fix. Times are seconds since the eviction, and a try has the
@@ -41,6 +42,8 @@ REFUSALS = (403, 429)
 """A firewall or a rate limit, which chaosd's own requests may have set off."""
 _NEAR_STOP_SECONDS = 3.0
 """Failures that begin within so many seconds of the pod's stop are its own."""
+_SLOW_BALANCER_SECONDS = 5.0
+"""How much later than a node a balancer may send its first request to a new pod."""
 _MAX_ODD_FAILURES = 2
 """How many failures that don't fit the victim's stop may be ignored, at most."""
 _MAX_PAUSE_SECONDS = 3.0
@@ -63,6 +66,8 @@ class Observed(Struct, frozen=True):
     """When the victim was first seen to have ended."""
     successor_ready_at: float | None = None
     """When its replacement was first seen Ready."""
+    successor_seen_within: float = 1.0
+    """How many seconds earlier than that it may have been Ready, because pods are only polled."""
     is_readiness_path: bool = False
     """Whether the readiness probe requests the same path, which a stopping pod may rightly fail."""
 
@@ -138,9 +143,10 @@ def judge_tries(result: DoorResult, observed: Observed) -> DoorResult:
     if why := _why_incomplete(observed):
         return replace(result, why=why, cause=DoorCause.INCONCLUSIVE)
     counted = observed.without_unready_answers()
-    why = _why_not_the_victim(counted)
+    of_successor = _failures_of_successor(counted) if result.is_url else []
+    why = None if of_successor else _why_not_the_victim(counted)
     if counted.failures and not why:
-        failures = _failures_of_victim(counted)
+        failures = of_successor or _failures_of_victim(counted)
         # If most failures aren't a balancer's errors, keep their status, so that no lag is blamed.
         statuses = Counter(tried.status for tried in failures if tried.status not in _BAD_GATEWAY)
         return replace(
@@ -252,6 +258,40 @@ def _failures_of_victim(observed: Observed) -> list[Sample]:
     return explained
 
 
+def _failures_of_successor(observed: Observed) -> list[Sample]:
+    """Return the failures that only a replacement which was Ready too early explains."""
+    groups = _group_close_failures(observed, observed.failures)
+    ready_at = observed.successor_ready_at
+    if ready_at is None or not groups:
+        return []
+    # They must begin as the new pod gets its first requests, and not as the victim stops.
+    failures, *later = groups
+    first, last = failures[0].at, failures[-1].at
+    earliest, latest = ready_at - observed.successor_seen_within, _reached_by(observed, ready_at)
+    # A balancer may be slow to add a pod. While the victim sleeps, no lag can be mistaken for that.
+    if first < observed.serves_until:
+        latest += _SLOW_BALANCER_SECONDS
+    if not earliest <= first <= latest or observed.is_at_stop(first):
+        return []
+    # A hook, or a proxy in the victim, may stop serving at once. Endpoints soon end that.
+    if last <= _NEAR_STOP_SECONDS:
+        return []
+    # One pod fails only its share. If hardly a request got through in between, the balancer or a
+    # dependency may have stalled.
+    during = replace(observed, tries=[each for each in observed.tries if first <= each.at <= last])
+    if len(_count_failures_in_a_row(during)) < MIN_TOGETHER or _is_whole_outage(during):
+        return []
+    # A URL that also fails at other times may have failed then by chance.
+    at_stop = sum(len(group) for group in later if observed.is_at_stop(group[0].at))
+    strays = len(observed.failures) - len(failures) - at_stop
+    return failures if strays <= min(_MAX_ODD_FAILURES, len(failures) // 10) else []
+
+
+def _reached_by(observed: Observed, ready_at: float) -> float:
+    """Return by when a pod that was Ready at ``ready_at`` should have got a request."""
+    return ready_at + ENDPOINT_SPREAD_SECONDS + max_gap_seconds(observed.pods)
+
+
 def _is_outage_at_stop(observed: Observed, explained: Sequence[Sample]) -> bool:
     """Whether the victim's first group of failures began at its stop, and hit all requests."""
     if not explained or not observed.is_at_stop(explained[0].at):
@@ -261,10 +301,15 @@ def _is_outage_at_stop(observed: Observed, explained: Sequence[Sample]) -> bool:
     return _is_whole_outage(replace(observed, tries=tries))
 
 
+def _count_failures_in_a_row(observed: Observed) -> list[int]:
+    """Return the length of each run of failures that no success interrupted."""
+    groups = groupby(observed.tries, key=lambda tried: bool(tried.error))
+    return [len([*run]) for has_failed, run in groups if has_failed]
+
+
 def _is_whole_outage(observed: Observed) -> bool:
     """Whether more requests failed in a row than chance sends to one pod."""
-    groups = groupby(observed.tries, key=lambda tried: bool(tried.error))
-    runs = [len([*run]) for has_failed, run in groups if has_failed]
+    runs = _count_failures_in_a_row(observed)
     # The chance that, after the first, each request of the longest run went to the same pod.
     chance = (1 / max(observed.pods, 2)) ** (max(runs) - 1)
     # Among many runs, a long one is more likely.
@@ -278,20 +323,24 @@ class Clues(Struct, frozen=True):
     """How many tries failed as the victim stopped; 0 if failures had begun earlier."""
     has_failed_with_successor: bool = False
     """Whether several tries failed together as the replacement became Ready."""
+    is_successor_at_fault: bool = False
+    """Whether those failures can't be the victim's, and don't look like chance."""
 
 
 def find_clues(observed: Observed) -> Clues:
     """Compare the times of the failures with the victim's stop and its replacement's start."""
     # Failures that never ended point at neither pod.
-    failures = observed.without_unready_answers().failures if observed.is_quiet else []
+    if not observed.is_quiet:
+        return Clues()
+    counted = observed.without_unready_answers()
+    failures = counted.failures
     at_stop = list(takewhile(lambda failure: observed.is_at_stop(failure.at), failures))
     ready_at = math.inf if observed.successor_ready_at is None else observed.successor_ready_at
     has_failed_with_successor = any(
-        group[0].at <= ready_at + ENDPOINT_SPREAD_SECONDS + max_gap_seconds(observed.pods)
-        and group[-1].at >= ready_at
+        group[0].at <= _reached_by(observed, ready_at) and group[-1].at >= ready_at
         for group in _group_close_failures(observed, failures)
     )
-    return Clues(len(at_stop), has_failed_with_successor)
+    return Clues(len(at_stop), has_failed_with_successor, bool(_failures_of_successor(counted)))
 
 
 def fit_sleep_seconds(result: DoorResult) -> int:

@@ -209,6 +209,69 @@ def test_the_fix_for_a_url_fits_the_pod_and_the_time_of_the_failures(container, 
     assert all("seconds: 10" in each.remedy for each in shown.weaknesses if each.code == DROPS)
 
 
+def warming(start, end, seed=0, sleep=15, ready_at=3, also=lambda _: False, **more):
+    """One of two pods fails from ``start`` to ``end``. The victim ends a second after its sleep."""
+    chance = random.Random(seed).random
+    return observe(
+        lambda at: (start <= at < end and chance() < 0.5) or also(at),
+        sleep=sleep,
+        successor_ready_at=ready_at,
+        **more,
+    )
+
+
+def at_url(observed, unprobed=None):
+    spec = {"containers": [{"name": "app", **PROBE, **HOOK}]}
+    pod = msgspec.convert({"metadata": {**META, "name": "a"}, "spec": spec}, ServingPod)
+    evicted = Evicted(pod, Serving(container="app", why_unprobed=unprobed))
+    result = judged(observed, is_url=True)
+    shown = with_front_door(Shown(), result, evicted, None, find_clues(observed))
+    return shown.front_door.served, [each.code for each in shown.weaknesses]
+
+
+@named_rows(
+    "times",
+    {
+        "while the victim sleeps": {"start": 2.5, "end": 10},
+        "a slow balancer": {"start": 10, "end": 16, "sleep": 20},
+        "beyond the victim's end": {"start": 3, "end": 25},
+        "after the victim's end": {"start": 20, "end": 28, "sleep": 5, "ready_at": 20},
+        "and the balancer lags": {"start": 3, "end": 8, "also": lambda at: 15 < at < 16},
+    },
+)
+@pytest.mark.parametrize("status", [500, 502, 503])
+@pytest.mark.parametrize("unprobed", [None, "its probe only connects"])
+def test_a_url_finds_a_pod_that_is_ready_too_early(times, status, unprobed):
+    for seed in range(10):
+        assert at_url(warming(**times, seed=seed, status=status), unprobed) == (Served.NO, [EARLY])
+
+
+@named_rows(
+    "observed",
+    {
+        "before the new pod was Ready": warming(0, 8),
+        "long after it was Ready": warming(15, 20, sleep=30),
+        "a victim that stops at once": warming(0, 2.5, ready_at=0.5),
+        "no new pod": warming(3, 8, ready_at=None),
+        "a stall of the balancer": warming(0, 0, also=lambda at: 3 < at < 6),
+        "a blip": warming(0, 0, also=lambda at: 3 < at < 3.5),
+        "a URL that flaps": warming(3, 6, also=lambda at: 30 < at < 31),
+        "background errors": warming(3, 6, also=lambda at: at % 7 == 0),
+        "the victim's readiness path": warming(3, 12, status=503, is_readiness_path=True),
+    },
+)
+def test_other_failures_during_the_sleep_blame_no_new_pod(observed):
+    assert at_url(observed) == (Served.NOT_MEASURED, [])
+
+
+def test_a_lag_that_begins_as_the_new_pod_is_ready_stays_a_lag():
+    assert at_url(warming(10, 18, sleep=10, ready_at=10)) == (Served.NO, [LAGS])
+
+
+def test_the_daemon_leaves_the_new_pod_to_its_direct_test():
+    assert judged(warming(3, 10)).served is Served.NOT_MEASURED
+
+
 def test_a_total_outage_may_come_back():
     # With least connections, the pod gets all requests again whenever the balancer retries it.
     assert judged(observe(lambda at: 4 < at < 8 or 18 < at <= 22)).failures[-1].last == 22

@@ -44,14 +44,22 @@ def describe_useless_sleep(result: DoorResult) -> Weakness:
     )
 
 
-def describe_early_successor(result: DoorResult, container: str, unprobed: str) -> Weakness:
+def describe_early_successor(result: DoorResult, container: str, unprobed: str | None) -> Weakness:
     """Word the weakness of a new pod that was Ready before it could answer.
 
-    ``unprobed`` is a clause that says what is wrong with its readiness probe.
+    ``unprobed`` is a clause that says what is wrong with its readiness probe, if that shows.
     """
+    seen = f"requests through {result.route} failed once a new pod was Ready"
+    if unprobed is None:
+        return Weakness(
+            READY_TOO_EARLY,
+            f"{seen}, although its probes had passed",
+            f"Make the readiness probe of container {container} fail until it can answer such"
+            " requests, and try again.",
+        )
     return Weakness(
         READY_TOO_EARLY,
-        f"requests through {result.route} failed once a new pod was Ready, and {unprobed}",
+        f"{seen}, and {unprobed}",
         f"Give container {container} a readiness probe that sends a request, and try again."
         " Until then, a new pod that starts slowly looks like a load balancer that lags.",
     )
