@@ -158,7 +158,7 @@ class Coverage(Struct, frozen=True):
 
 def basis_of_tries(result: ServiceCheck, default: Basis) -> Basis:
     """Return the basis for what a Service check has sent, or ``default`` if it has no method."""
-    # A path that a readiness or liveness probe requests is a health check, whoever named it.
+    # A path that a probe requests is a health check, whoever named it.
     return Basis.PROBE_PATH if result.is_health_check else Basis(result.method or default)
 
 

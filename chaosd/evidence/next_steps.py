@@ -121,12 +121,15 @@ class Step(Enum):
         return StepText(self.value.format(**details))
 
 
-def write_path_command(workload: str, path: str | None, *, overwrites: bool) -> str:
+def write_path_command(workload: str, path: str | None, *, overwrites: bool) -> str | None:
     """Write the kubectl command that sets a workload's annotation ``chaosd.io/check-path``.
 
-    Without a usable ``path``, it sets ``/``. Pass ``overwrites`` if the annotation exists.
+    Pass ``overwrites`` if the annotation exists. Returns None without a usable ``path``: a guess
+    such as ``/`` is often a 404, or the health check.
     """
+    if whole_plain_path(path) is None:
+        return None
     key = WorkloadKey.parse(workload)
-    setting = f"{CHECK_PATH}={whole_plain_path(path) or '/'}"
+    setting = f"{CHECK_PATH}={path}"
     words = ["kubectl", "-n", key.namespace, "annotate", f"{key.kind.lower()}/{key.name}", setting]
     return shlex.join([*words, "--overwrite"] if overwrites else words)

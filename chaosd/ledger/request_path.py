@@ -1,6 +1,7 @@
 """Reduces the path of a test request to what a record may store, and a result may quote."""
 
 import re
+from hashlib import sha256
 
 MAX_PATH_LENGTH = 50
 _PARAMETERS = re.compile(r"[?#;]")
@@ -20,6 +21,11 @@ def quotable_path(path: str | None) -> str | None:
     if len(path) <= MAX_PATH_LENGTH:
         return path
     return path[: MAX_PATH_LENGTH - len(_ELLIPSIS)] + _ELLIPSIS
+
+
+def hash_path(path: str | None) -> str:
+    """Return a short hash of a whole path, to notice when it changes; empty without a path."""
+    return sha256(ascii(path).encode()).hexdigest()[:8] if path else ""
 
 
 def whole_plain_path(path: str | None) -> str | None:

@@ -220,12 +220,24 @@ class ServiceCheck(Struct, frozen=True, omit_defaults=True):
     noise: Noise | None = None
     """None unless the owner's path failed without the kill too. ``unexplained`` includes those."""
     is_health_check: bool = False
-    """Whether the owner's path is one that a readiness or liveness probe requests too."""
+    """Whether the owner's path is one that a probe requests too."""
     has_odd_answers: bool = False
     """Whether requests were sent, but count as connections because their answers weren't 2xx."""
     route_path: str | None = None
     """A path of an Ingress or HTTPRoute to the Service, which its owner could name. It wasn't
-    requested. None if that is ``/``, or if there is none."""
+    requested. None if there is none that no probe requests."""
+    path_hash: str = ""
+    """The hash of the path that the owner had named, even if it couldn't be requested. Empty
+    without one, and in releases up to 0.5.0."""
+
+    @property
+    def may_be_health_check(self) -> bool:
+        """Whether the owner's path may be ``/``, and a probe's too, without a record of that.
+
+        Releases up to 0.5.0 took ``/`` for a page, whatever the probes requested.
+        """
+        is_root = not (self.path or "").strip("/.")  # or it wasn't recorded
+        return self.method is Method.PATH and is_root and not self.path_hash
 
     @property
     def went_wrong(self) -> int:
@@ -465,7 +477,7 @@ class DoorResult(Struct, frozen=True, rename="camel", omit_defaults=True):
     status: int | None = None
     """The status of most of the victim's failures, unless it is a balancer's 502, 503 or 504."""
     is_health_check: bool = False
-    """Whether that person's URL has the path of a readiness or liveness probe."""
+    """Whether that person's URL has the path of a probe."""
 
     @property
     def seconds(self) -> float:

@@ -162,6 +162,7 @@ def _predict_cut(
         route = choose_request(subject.path, pod, destination.serving)
         is_probed = destination.serving.has_probed_path
         check = replace(check, method=route.method, is_health_check=is_probed)
+        check = replace(check, path_hash=destination.serving.path_hash)
         if route.request is None:
             check = ServiceCheck(why=route.why, cause=route.cause)
     return Shown(

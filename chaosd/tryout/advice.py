@@ -4,6 +4,7 @@ import shlex
 
 from chaosd.evidence.assessment import Assessment
 from chaosd.evidence.fixes.fix_list import Fix, fixes_after
+from chaosd.evidence.next_steps import Step
 from chaosd.evidence.weakness_table import facts_of_weakness
 from chaosd.evidence.wording.account import Account, Word
 from chaosd.evidence.wording.checks.front_door import READ_LOG
@@ -51,9 +52,12 @@ def choose_step(intent: Intent, assessment: Assessment, url_to_add: str | None) 
         return describe_fix(fixes[0], patch="The patch is in `fixes`.")  # only JSON has this line
     if url_to_add:  # a tenant wrote it
         return f"Next: to see whether requests fail, add --url {shlex.quote(url_to_add)}"
+    door = intent.shown.front_door or DoorResult()
     if assessment.outcome.has_passed and not assessment.caveats:
+        if door.is_health_check:
+            return f"Next: that URL is its health check, so {Step.OTHER_URL.text()}."
         return "Found nothing to fix, but chaosd can't confirm that the URL leads to this workload."
-    return _step_to_measure(intent.shown.front_door or DoorResult())
+    return _step_to_measure(door)
 
 
 def _step_to_measure(door: DoorResult) -> str:

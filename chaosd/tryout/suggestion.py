@@ -9,7 +9,6 @@ from chaosd.kill.measurement_plan import Subject
 from chaosd.measure.front_door.search import suggest_url
 from chaosd.measure.service.destination import Destination
 from chaosd.measure.service.pod_as_written import read_pod_as_written
-from chaosd.measure.service.readiness_path import is_readiness_path
 
 
 def find_url(api: Api, workload: WorkloadKey, pod_name: str) -> str | None:
@@ -20,7 +19,7 @@ def find_url(api: Api, workload: WorkloadKey, pod_name: str) -> str | None:
         serving = Destination(api, subject, pod, connects=False).serving
         if not serving.service:
             return None
-        is_probed = partial(is_readiness_path, pod=pod, serving=serving, is_url=True)
+        is_probed = partial(pod.is_health_check, is_url=True)
         return suggest_url(api, workload.namespace, serving.service, is_probed)
     except CallFailed:
         return None

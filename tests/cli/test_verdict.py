@@ -103,7 +103,7 @@ def test_a_recovery_passes_only_with_no_strict(
     assert [(kill["outcome"], kill["blindSpots"]) for kill in history["kills"]] == [
         ("recovered", shown["blindSpots"])
     ]
-    assert "annotate deployment/web chaosd.io/check-path=/" in unwrapped(
+    assert "in the workload's annotation chaosd.io/check-path." in unwrapped(
         shop.say("history", WEB).out
     )
 

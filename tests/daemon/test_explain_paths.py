@@ -21,8 +21,9 @@ def find_best(*fills):
         "readiness": ("readinessProbe", "/ready", "/ready", "recovered"),
         "with a slash and a query": ("readinessProbe", "ready", "/ready/?a=1", "recovered"),
         "liveness": ("livenessProbe", "/live", "/live", "recovered"),
-        "the root": ("readinessProbe", "/", "/", "survived"),
-        "a suggested startup probe": ("startupProbe", "/orders", "/orders", "survived"),
+        "the root": ("readinessProbe", "/", "/", "recovered"),
+        "the root, which no probe requests": ("readinessProbe", "/ready", "/", "survived"),
+        "startup": ("startupProbe", "/started", "/started", "recovered"),
     },
 )
 def test_a_path_that_a_probe_requests_is_a_health_check(probe, probed, path, outcome):
@@ -35,11 +36,12 @@ def test_a_path_that_a_probe_requests_is_a_health_check(probe, probed, path, out
     {
         "an Ingress": (ingress(path="/orders"), "/orders"),
         "an HTTPRoute": (route(path="/orders", backendRefs=_BACKENDS), "/orders"),
-        "another Service's": (ingress(path="/orders", service="api"), "/"),
-        "the probe's": (ingress(path="/ready"), "/"),
-        "a pattern": (ingress(path="/a/(.*)", type="ImplementationSpecific"), "/"),
+        "the root": (ingress(path="/"), "/"),
+        "another Service's": (ingress(path="/orders", service="api"), None),
+        "the probe's": (ingress(path="/ready"), None),
+        "a pattern": (ingress(path="/a/(.*)", type="ImplementationSpecific"), None),
     },
 )
 def test_the_suggested_path_is_from_a_route(source, path):
     best = find_best(web(2, PROBED), lambda cluster: install(cluster, source))
-    assert best.command == f"kubectl -n shop annotate deployment/web {CHECK_PATH}={path}"
+    assert best.command == (path and f"kubectl -n shop annotate deployment/web {CHECK_PATH}={path}")

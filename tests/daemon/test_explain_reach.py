@@ -43,7 +43,7 @@ def test_a_protocol_may_end_a_ports_name(in_service, in_pod, outcome):
 def test_a_canary_may_share_the_service():
     asked = Asked(web(3, PROBED), lambda cluster: add_canary(cluster, SERVER))
     assert "best possible result: recovered. To check error responses" in asked.text(WEB)
-    assert "kubectl -n shop annotate deployment/web chaosd.io/check-path=/\n" in asked.text(WEB)
+    assert "check-path=" not in asked.text(WEB)
 
 
 def test_it_names_the_network_policy_and_prints_the_fix_even_after_a_failed_check():

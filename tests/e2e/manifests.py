@@ -42,7 +42,8 @@ class Workload:
     liveness_path: str | None = None
     service_account: str | None = None
     cpu: str = "10m"
-    probe_path: str = "/"
+    probe_path: str | None = None
+    """By default ``/``, unless that is its ``check_path``: a probe's path can't pass a kill."""
     slow_path: str | None = None
     port_names: tuple[str, ...] = ()
     """The Service's ports 80, 81 and so on, which lead to 8080, 8081. By default only one."""
@@ -127,8 +128,9 @@ class Workload:
             timing = {"periodSeconds": 2, "timeoutSeconds": 5, "failureThreshold": 5}
             if self.is_probe_quick:
                 timing = _QUICK
+            path = self.probe_path or ("/ready" if self.check_path == "/" else "/")
             handlers = {
-                "http": {"httpGet": {"path": self.probe_path, "port": 8080}},
+                "http": {"httpGet": {"path": path, "port": 8080}},
                 "tcp": {"tcpSocket": {"port": 8080}},
                 "grpc": {"grpc": {"port": 8080}},
             }

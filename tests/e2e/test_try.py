@@ -118,7 +118,7 @@ def open_node_port(newcomer: Newcomer) -> str:
     port = newcomer.admin("get", "service/web", "-o", "jsonpath={.spec.ports[0].nodePort}")
     addresses = cluster.node(cluster.steady_nodes[0])["status"]["addresses"]
     ip = next(each["address"] for each in addresses if each["type"] == "InternalIP")
-    url = f"http://{ip}:{port}/"
+    url = f"http://{ip}:{port}/products"
 
     def is_answering() -> bool:
         try:

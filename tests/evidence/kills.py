@@ -8,13 +8,14 @@ import msgspec
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
 from chaosd.ledger.ledger import Revision
+from chaosd.ledger.request_path import hash_path
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from tests.history.kills import a_kill
 
 NOW = datetime(2026, 12, 15, 16, tzinfo=UTC)
 WEB, API = "shop/Deployment/web", "shop/Deployment/api"
 OLD, NEW = Revision("3", "aaaa"), Revision("5", "aaaa")
-KEPT = ServiceCheck(Served.YES, "web", Method.PATH, 140)
+KEPT = ServiceCheck(Served.YES, "web", Method.PATH, 140, path_hash=hash_path("/orders"))
 DOWN = ServiceCheck(Served.NO, "web", Method.CONNECTIONS, 240, 198, 19.8, setup=OLD.setup)
 
 

@@ -31,6 +31,7 @@ def drain(day, words):
         failed=failed,
         seconds=failed / 10,
         method=Method.PATH,
+        path="/orders",
         setup=setup,
     )
     at = START + timedelta(days=day)

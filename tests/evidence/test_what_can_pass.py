@@ -9,18 +9,22 @@ from msgspec.structs import replace
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.selection.known_failures import find_open_failures
-from chaosd.evidence.selection.past_kills import summarize_for_sparing, summarize_kill
+from chaosd.evidence.selection.past_kills import PastKills, summarize_for_sparing, summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.stuck_callers import StayState, StuckCallers, summarize_freeze
 from chaosd.evidence.wording.account import tell
 from chaosd.history.old_records import upgrade_kill
 from chaosd.history.records import Kill
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
+from chaosd.ledger.request_path import hash_path
 from chaosd.ledger.shown import CheckCause, DoorResult, Failover, Method, Served, Shown, Weakness
 from chaosd.ledger.store import decode
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
+from chaosd.review.track_record import TrackRecord
+from chaosd.victims.target import Candidate
 from tests.evidence.every_kill import KILLS
 from tests.evidence.findings import drops, showed
 from tests.evidence.kills import KEPT, NOW, OLD, WEB, checked, kill
@@ -150,10 +154,7 @@ def test_a_recovery_after_the_fix_ends_the_weakness_and_the_sparing(weakness):
     ("route_path", "named"),
     [
         ("/orders", "/orders"),
-        ("/a; rm -rf ~", "/"),
-        ("/$(id)", "/"),
-        ("/a\n@here", "/"),
-        ("/" + "a" * 5000, "/"),
+        ("/", "/"),
     ],
 )
 def test_the_command_has_only_a_plain_and_short_path(route_path, named):
@@ -164,13 +165,69 @@ def test_the_command_has_only_a_plain_and_short_path(route_path, named):
     ]
 
 
+@pytest.mark.parametrize(
+    "route_path", [None, "/a; rm -rf ~", "/$(id)", "/a\n@here", "/" + "a" * 5000]
+)
+def test_without_a_usable_route_chaosd_asks_for_a_page_and_guesses_none(route_path):
+    step = tell(checked(1, replace(HEALTH, route_path=route_path))).next_step
+    assert step.endswith("they request in the workload's annotation chaosd.io/check-path.")
+
+
 def test_the_command_replaces_a_path_that_a_probe_requests():
-    assert tell(checked(1, PROBED_PATH)).next_step.endswith("check-path=/ --overwrite")
+    step = tell(checked(1, replace(PROBED_PATH, route_path="/"))).next_step
+    assert step.endswith("check-path=/ --overwrite")
+
+
+OLD_ROOT = replace(KEPT, path="/", path_hash="")
+
+
+@named_rows(
+    ("check", "more", "is_earned"),
+    {
+        "an old pass by the root": (OLD_ROOT, {}, False),
+        "an old pass by an unknown path": (replace(OLD_ROOT, path=None), {}, False),
+        "an old pass by a page": (replace(OLD_ROOT, path="/orders"), {}, True),
+        "an old pass with a witness": (OLD_ROOT, {"witnesses": {WEB: WITNESS}}, True),
+        "a new pass by the root": (replace(OLD_ROOT, path_hash=hash_path("/")), {}, True),
+    },
+)
+def test_an_old_pass_that_may_be_by_the_health_check_meets_no_after(check, more, is_earned):
+    past = [*summarize_kill(upgrade_kill(kill(1, shown=Shown(checks={WEB: check}, **more))))]
+    reasons = unearned_reasons(policy(after=("evict",)), past, OLD, NOW, is_asked=False)
+    assert (not reasons) is is_earned
+
+
+@named_rows(
+    ("checks", "path", "is_due"),
+    {
+        "a first path": ([replace(HEALTH, path_hash="")], "/orders", True),
+        "no path": ([replace(HEALTH, path_hash="")], None, False),
+        "the same path": ([KEPT], "/orders", False),
+        "the same path, which was a 404": ([CONNECTED], "/orders", False),
+        "another path": ([KEPT], "/cart", True),
+        "a second change in a day": ([replace(HEALTH, path_hash=""), KEPT], "/cart", False),
+        "an old pass by the root": ([OLD_ROOT], "/", True),
+        "an old pass by a page": ([replace(OLD_ROOT, path="/orders")], "/orders", False),
+    },
+)
+@pytest.mark.parametrize("draw", ["random", "evidence"])
+def test_a_newly_named_path_earns_an_early_retest(checks, path, is_due, draw):
+    kills = [checked(0.5 - number / 10, check) for number, check in enumerate(checks)]
+    # They are another policy's, so that they use up none of this one's retests.
+    past = PastKills(summarize_for_sparing(replace(each, policy="other") for each in kills))
+    names = [WEB, *(f"shop/Deployment/other-{number}" for number in range(50))]
+    annotations = {"chaosd.io/check-path": path} if path else {}
+    candidates = [
+        Candidate(name, WorkloadKey.parse(name), annotations=annotations) for name in names
+    ]
+    record = TrackRecord(policy(draw=draw), past, NOW, {})
+    firsts = {record.draw(candidates, seed, "id", 2)[0].key for seed in "abc"}
+    assert (firsts == {WEB}) is is_due
 
 
 @pytest.mark.parametrize(
     ("route_path", "ending"),
-    [(None, "a path that no probe requests in"), ("/orders", "check-path=/orders --overwrite")],
+    [(None, "and that no probe requests, in"), ("/orders", "check-path=/orders --overwrite")],
 )
 def test_no_command_names_the_path_that_the_workload_has(route_path, ending):
     unready = replace(HEALTH, path="/", cause=CheckCause.READINESS_PATH, route_path=route_path)

@@ -196,6 +196,8 @@ def test_a_restart_by_the_liveness_probe_is_the_workloads_own_defence() -> None:
 TLS = {"httpGet": {"path": "/alive: {x}", "port": 8443, "scheme": "HTTPS"}}
 ALIVE = {"httpGet": {"path": "/alive", "port": "https", "scheme": "HTTPS"}}
 GRPC = {"grpc": {"port": 9000, "service": "live"}}
+GRPC_TLS = {"grpc": {"port": 9000, "mode": "TLS"}}
+H2C = {"httpGet": {"path": "/alive", "port": 8080, "protocol": "HTTP2"}}
 SECRET = {"httpGet": {"port": 80, "httpHeaders": [{"name": "Authorization", "value": "x"}]}}
 HOST = {"name": "Host", "value": "web.shop.svc"}
 ASKED = {"httpGet": {"path": "/", "port": 8080, "httpHeaders": [HOST]}}
@@ -206,6 +208,8 @@ ASKED = {"httpGet": {"path": "/", "port": 8080, "httpHeaders": [HOST]}}
     {
         "HTTP liveness": ({"readinessProbe": TCP, "livenessProbe": ALIVE}, None, ALIVE),
         "gRPC liveness": ({"livenessProbe": GRPC}, None, GRPC),
+        "gRPC liveness with TLS": ({"livenessProbe": GRPC_TLS}, None, GRPC_TLS),
+        "HTTP/2 liveness": ({"livenessProbe": H2C}, None, H2C),
         "requested path": ({"readinessProbe": TCP}, ROOT, ASKED),
         "requested path with TLS": (
             {},

@@ -2,6 +2,7 @@
 
 import msgspec
 import pytest
+import yaml
 from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess
@@ -9,7 +10,8 @@ from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.wording.account import tell
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import CheckCause, Method, Served
-from chaosd.measure.service.containers import ServingPod
+from chaosd.measure.service.containers import Patchable, ServingPod
+from chaosd.measure.service.ingress_ports import RoutedPort, suggest_page
 from chaosd.measure.service.kept_serving import (
     KillTimes,
     Observed,
@@ -18,7 +20,8 @@ from chaosd.measure.service.kept_serving import (
 )
 from chaosd.measure.service.readiness_path import Senders, is_readiness_path
 from chaosd.measure.service.service_choice import Serving
-from chaosd.measure.service.traffic_choice import Route
+from chaosd.measure.service.traffic_choice import Request, Route
+from chaosd.measure.shutdown.readiness_fix import delay_readiness
 from chaosd.measure.shutdown.stop_and_start import EndpointSnapshot, Sample
 from chaosd.sandbox.pods import START, UNREADY_ON_SHUTDOWN
 from tests.evidence.findings import showed
@@ -86,12 +89,59 @@ def test_another_spelling_of_a_probes_path_is_the_health_check(path):
         {"httpGet": {"path": "/up"}},
         {"exec": {"command": ["curl", "-f", "http://localhost:8080/up"]}},
         {"exec": {"command": ["sh", "-c", "wget -qO- 'localhost:$PORT/up'||exit 1"]}},
-        {"exec": {"command": ["sh", "-c", "curl 127.0.0.1/ && curl https://$POD_IP/up?full"]}},
+        {"exec": {"command": ["sh", "-c", "curl 127.0.0.1/a && curl https://$POD_IP/up?full"]}},
     ],
 )
 def test_each_probe_that_requests_a_path_makes_it_the_health_check(probe, is_sidecar):
     pod = pod_with(probe, is_sidecar=is_sidecar)
     assert [*filter(pod.is_health_check, ["/up", "/", "/up/a", "/signup", None])] == ["/up"]
+
+
+@pytest.mark.parametrize("kind", ["readinessProbe", "livenessProbe", "startupProbe"])
+@pytest.mark.parametrize(
+    "probe",
+    [
+        {"httpGet": {"port": 80}},
+        {"httpGet": {"path": "/?probe=1", "port": 9000}},
+        {"exec": {"command": ["curl", "-f", "http://localhost:8080"]}},
+        {"exec": {"command": ["sh", "-c", "wget -qO- $POD_IP:8080/"]}},
+    ],
+)
+def test_the_root_is_the_health_check_if_any_probe_requests_it(kind, probe):
+    pod = pod_of({"name": "nginx"}, {"name": "app", kind: probe})
+    assert [*filter(pod.is_health_check, ["/", "/?a=b", "/orders", None])] == ["/", "/?a=b"]
+    assert pod.is_health_check("/", is_url=True)
+    assert not pod.is_health_check("/orders/", is_url=True)
+
+
+def pod_of(*containers):
+    spec = {"containers": containers}
+    return msgspec.convert({"metadata": {**META, "name": "a"}, "spec": spec}, ServingPod)
+
+
+def test_a_page_stays_a_page_with_the_startup_probe_that_chaosd_suggests():
+    app = {"name": "app", "readinessProbe": {"tcpSocket": {"port": 80}}}
+    request = Request("/orders", "web.shop.svc", strict=True)
+    patch = delay_readiness(pod_of(app), Serving(container="app", port=80), request, Patchable())
+    (change,) = yaml.safe_load(patch)["spec"]["template"]["spec"]["containers"]
+    assert change["startupProbe"]["httpGet"]["path"] == "/orders"
+    assert not pod_of(app | change).is_health_check("/orders")
+
+
+@pytest.mark.parametrize(
+    ("routed", "page"),
+    [(["/"], None), (["/", "/orders/new", "/orders", None], "/orders"), ([], None)],
+)
+def test_only_a_routed_path_that_no_probe_requests_is_suggested(routed, page):
+    pod = pod_with({"httpGet": {"path": "/"}})
+    routes = [RoutedPort("web", "http", path) for path in routed]
+    assert suggest_page(routes, pod.is_health_check) == page
+
+
+def test_a_command_that_sends_no_request_has_no_path():
+    assert not pod_with({"exec": {"command": ["pg_isready", "-h", "localhost"]}}).is_health_check(
+        "/"
+    )
 
 
 def test_a_file_that_a_probe_reads_is_no_health_check():

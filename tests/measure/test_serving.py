@@ -89,6 +89,24 @@ def test_a_port_without_a_name_is_shown_by_the_services_number() -> None:
     assert choose_serving(probed, [part], [service]).shown_port == "80"
 
 
+H2C = {"httpGet": {"port": 8080, "protocol": "HTTP2"}}
+HTTP1 = {"httpGet": {"port": 8080, "protocol": "HTTP1"}}
+
+
+@pytest.mark.parametrize(
+    ("probes", "protocol"),
+    [
+        ({"readinessProbe": H2C}, "h2c"),
+        ({"startupProbe": H2C}, "h2c"),
+        ({"readinessProbe": H2C, "livenessProbe": HTTP1}, "http"),
+        ({"readinessProbe": {"grpc": {"port": 8080, "mode": "TLS"}}}, "grpc"),
+    ],
+)
+def test_a_port_speaks_what_its_probes_speak(probes, protocol) -> None:
+    service, part = exposed("web", "_")
+    assert choose_serving(pod(**probes), [part], [service]).protocol == protocol
+
+
 def test_only_a_few_unchecked_ports_are_kept() -> None:
     ports = " ".join(f"http-{number}" for number in range(50))
     assert len(chosen(exposed("web", ports)).other_ports) == MAX_UNCHECKED

@@ -174,7 +174,7 @@ def test_the_patch_after_a_kill_changes_the_workload(owner: Owner, source: str) 
 
 def test_the_command_that_names_a_page_annotates_the_workload(owner: Owner) -> None:
     owner.place.make("deployments", deployment("web", 2))
-    health = replace(KEPT, method=Method.PROBE_PATH)
+    health = replace(KEPT, method=Method.PROBE_PATH, route_path="/")
     fleet = fleet_of(showed(1, check=health, workload=f"{owner.place.name}/Deployment/web"))
     [fix] = copy_from(rendering.shown("workloads.html", NOW, matrix=lay_out(fleet, Selection())))
     owner.follow(fix)

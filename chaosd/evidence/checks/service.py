@@ -247,7 +247,7 @@ class ServingCheck(Check):
         if step not in (Step.ADD_PATH, Step.OTHER_PATH):
             return spot
         has_path = step is Step.OTHER_PATH
-        if has_path and self.result.path == (self.result.route_path or "/"):
+        if has_path and self.result.path == self.result.route_path:
             return spot  # the command would change nothing
         command = write_path_command(self.workload, self.result.route_path, overwrites=has_path)
         return replace(spot, command=command)

@@ -27,6 +27,7 @@ from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.cascades import MAX_KILLS, BystanderEvidence, Series, find_bystander_evidence
 from chaosd.evidence.checks.real_traffic import RealTrafficCheck
 from chaosd.evidence.checks.service import follows_pod
+from chaosd.evidence.coverage import Basis
 from chaosd.evidence.fleet.finding import Finding
 from chaosd.evidence.fleet.later_kills import decides_after, ends_sparing, may_end_sparing
 from chaosd.evidence.outcome import Outcome
@@ -43,7 +44,7 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Intent, Ledger, Revision, Verdict
 from chaosd.ledger.packing import to_json
 from chaosd.ledger.proxied import Proxied
-from chaosd.ledger.shown import Method
+from chaosd.ledger.shown import Method, ServiceCheck
 from chaosd.ledger.worker import Worker
 
 # Created at import: msgspec may crash if two threads decode a type for the first time at once.
@@ -94,6 +95,8 @@ class PastKill(Struct, frozen=True, gc=False):
     """Whether chaosd's test requests got past a proxy in the pod; None without a proxy."""
     passed_by: Method | None = None
     """How chaosd called its Service, if it passed by that alone, so that a proxy could fake it."""
+    may_be_false_pass: bool = False
+    """Whether it survived only by a path that may have been its health check."""
     record: bytes | None = None
     """The compressed kill. It is unpacked only for a workload with a failure and a later pass."""
     dictionary: bytes = b""
@@ -108,6 +111,9 @@ class PastKill(Struct, frozen=True, gc=False):
     """Whether it would have no verdict again, with the same setup and ``check_settings``."""
     check_settings: str | None = None
     """A hash of the policy's settings and the annotations that chose the test requests."""
+    path_hash: str | None = None
+    """The hash of the path that its owner had named. Empty if any named path needs a test, and None
+    if the record doesn't tell."""
 
     @property
     def is_sidecar_pass(self) -> bool:
@@ -304,7 +310,26 @@ def _summarize_result(
         awaits_repeat=outcome is Outcome.UNMEASURED and _awaits_repeat(assessed),
         dead_end=DeadEnd.NO if has_caveat else dead_end_of(assessed),
         check_settings=assessed.shown.check_settings,
+        may_be_false_pass=_may_be_false_pass(assessed),
+        path_hash=_find_path_hash(assessed.checks.main.result),
     )
+
+
+def _may_be_false_pass(assessed: WorkloadAssessment) -> bool:
+    """Whether a workload survived only by a path that may have been its health check."""
+    main, witnessed = assessed.checks.main, assessed.witnessed
+    if assessed.outcome is not Outcome.SURVIVED or main.basis is not Basis.PATH:
+        return False
+    return main.result.may_be_health_check and not (witnessed and main.beside(witnessed).is_proof)
+
+
+def _find_path_hash(check: ServiceCheck) -> str | None:
+    """Return ``PastKill.path_hash`` for a kill with this check."""
+    if check.path_hash:
+        return intern(check.path_hash)
+    # Releases up to 0.5.0 stored no hash, but their test of a page still counts.
+    has_tested_page = check.method is Method.PATH and not check.may_be_health_check
+    return "" if check.service and not has_tested_page else None
 
 
 def _hash_test(assessed: WorkloadAssessment) -> int:
@@ -313,7 +338,7 @@ def _hash_test(assessed: WorkloadAssessment) -> int:
     door = shown.front_door
     test = (
         (assessed.outcome, assessed.has_withstood, assessed.has_failed_probe),
-        (result.served, result.method, result.service, result.port, result.path),
+        (result.served, result.method, result.service, result.port, result.path, result.path_hash),
         sorted({spot.code for spot in assessed.coverage.blind_spots}),
         sorted(shown.passed),
         shown.kept is None,

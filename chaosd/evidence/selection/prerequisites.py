@@ -76,8 +76,8 @@ def unearned_reasons(
         # RECOVERED only means that its pods came back. That is enough only if the owner asks.
         elif not (last.outcome is Outcome.SURVIVED or is_asked):
             why = f"its last {noun} showed only that it recovers; {_describe_consent(policy, last)}"
-        elif not is_asked and _has_checked_only_proxy(last, recent):
-            why = f"another kill has shown that its last {noun} checked only its proxy"
+        elif not is_asked and (doubt := _explain_false_pass(last, recent)):
+            why = doubt
         else:
             continue
         return (Reason(Code.NOT_EARNED, f"it must first survive one {noun}: {why}"),)
@@ -139,6 +139,16 @@ def _explain_unfixed_failure(
         Standing.WITHDRAWN: f"its failed {noun} was forgiven, but it still needs a new pass",
     }
     return reasons.get(judgement.standing)
+
+
+def _explain_false_pass(last: PastKill, kills: Sequence[PastKill]) -> str | None:
+    """Say why the pass ``last`` may not have tested what users get; None if it has."""
+    noun, _ = nouns(last.kind)
+    if _has_checked_only_proxy(last, kills):
+        return f"another kill has shown that its last {noun} checked only its proxy"
+    if last.may_be_false_pass:
+        return f"its last {noun} was before an upgrade, and may have tested only its health check"
+    return None
 
 
 def _has_checked_only_proxy(last: PastKill, kills: Sequence[PastKill]) -> bool:

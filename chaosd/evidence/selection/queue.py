@@ -12,7 +12,7 @@ and sorts its candidates by the keys that it returns. A *finding* is a kill that
 a weakness. A *setup* is a workload's probes, hooks, resources and so on, and a *release* is any
 other rollout. A kill is a *retest* if the workload had a finding before it, and had changed since.
 So is a gentler kill that ``after`` demands before that test, and a freeze that could confirm a
-client's fix. docs/report.md explains the queue to users.
+client's fix, and the first test of a newly named path. docs/report.md explains the queue to users.
 
 A custom kind without a known setup shows no change, so its fixes get no priority. Workloads that
 are spared only once their pods are read, as by a full budget, stay at the head of the queue. So an
@@ -33,8 +33,10 @@ from chaosd.evidence.selection.dead_ends import MAX_TEMPORARY_ERRORS, DeadEnd, h
 from chaosd.evidence.selection.past_kills import PastKill, PastKills
 from chaosd.history.kinds import intended_kind
 from chaosd.history.revision import has_new_release, has_new_setup
+from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
+from chaosd.ledger.request_path import hash_path
 
 _KILLS_PER_RETEST = 3
 _AGING_AFTER_RELEASE = 3
@@ -42,7 +44,7 @@ _AGING_AFTER_RELEASE = 3
 
 
 class RetestReason(IntEnum):
-    """Why a finding may be fixed. The more likely fix is the lower one."""
+    """Why a workload may skip the queue. The more likely fix is the lower one."""
 
     SETUP = 0
     FORGIVEN = 1
@@ -50,6 +52,8 @@ class RetestReason(IntEnum):
     RELEASE = 2
     NONE = 3
     """Nothing has changed, but harm in real traffic or another workload's fall may be chance."""
+    PATH = 4
+    """Its owner has named a path that the last kill didn't test."""
 
 
 _RETEST_GAPS = {
@@ -57,6 +61,7 @@ _RETEST_GAPS = {
     RetestReason.FORGIVEN: timedelta(0),
     RetestReason.RELEASE: timedelta(days=14),
     RetestReason.NONE: timedelta(days=7),
+    RetestReason.PATH: timedelta(days=1),
 }
 """The least time between two retests for the same kind of change, so that a workload which changes
 all the time can't keep the front of the queue."""
@@ -97,14 +102,15 @@ class _RetestState(Struct, gc=False):
 
     def add(self, kill: PastKill) -> None:
         """Take in the workload's next kill of this kind."""
-        change = self.find_change(kill.revision, kill.at)
+        change = self.find_change(kill.revision, kill.at, kill.path_hash)
         if change is not None:
             self.retested_at[change] = kill.at
             self.retest_ids.add(kill.id)
         is_still_failed = self.has_failed and change is not RetestReason.FORGIVEN
         self.has_failed = kill.outcome is Outcome.FAILED or is_still_failed
         # After a failure, a pass without any change only shows that the workload fails sometimes.
-        may_be_luck = change is None and self.finding and self.finding.outcome is Outcome.FAILED
+        is_unchanged = change in (None, RetestReason.PATH)
+        may_be_luck = is_unchanged and self.finding and self.finding.outcome is Outcome.FAILED
         if kill.has_finding:
             self.finding = kill
         elif kill.outcome.has_passed and not may_be_luck:
@@ -126,8 +132,10 @@ class _RetestState(Struct, gc=False):
         elif kill.outcome.has_passed:
             self.findings_by_kind.pop(kill.kind, None)
 
-    def find_change(self, revision: Revision, now: datetime) -> RetestReason | None:
-        """Return why a workload that has ``revision`` deserves a retest; None if it doesn't."""
+    def find_change(
+        self, revision: Revision, now: datetime, path_hash: str | None
+    ) -> RetestReason | None:
+        """Return why a workload deserves a retest, with this revision and named path, or None."""
         # A new setup has to earn the harsher failures again. So their findings need this gentler
         # kill first, unless the setup has had it.
         last_clear, findings = self.last_clear, self.findings_by_kind.values()
@@ -143,7 +151,10 @@ class _RetestState(Struct, gc=False):
             return RetestReason.SETUP
         if self.finding and has_new_release(self.finding.revision, revision):
             return RetestReason.RELEASE
-        return RetestReason.NONE if last and last.awaits_repeat else None
+        if last and last.awaits_repeat:
+            return RetestReason.NONE
+        has_new_path = path_hash and last and last.path_hash not in (None, path_hash)
+        return RetestReason.PATH if has_new_path else None
 
 
 def _find_harsher_kinds(kind: FailureKind, policies: Sequence[Policy]) -> set[FailureKind]:
@@ -263,10 +274,15 @@ class Turns:
                 return False
         return True
 
-    def possible_fix(self, workload: str, revision: Revision) -> RetestReason | None:
-        """Return the change that may have fixed a finding, if the workload is due for a retest."""
+    def possible_fix(
+        self, workload: str, revision: Revision, annotations: Mapping[str, str] = frozendict()
+    ) -> RetestReason | None:
+        """Return the change for which the workload is due for a retest, if any.
+
+        A newly named path is only noticed with the workload's ``annotations``.
+        """
         state = self._state_of(workload)
-        change = state.find_change(revision, self._now)
+        change = state.find_change(revision, self._now, hash_path(annotations.get(CHECK_PATH)))
         if change is not None:
             retested_at = state.retested_at.get(change)
             if retested_at is None or self._now - retested_at >= _RETEST_GAPS[change]:

@@ -13,9 +13,17 @@ from collections.abc import Iterator
 
 from chaosd.evidence.assessment import Assessment
 from chaosd.evidence.coverage import BlindSpot, BlindSpotKind
+from chaosd.evidence.next_steps import Step
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.workload_names import name_worst_first
+from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.text import as_sentence
+
+_PAGE_STEPS: dict[str | None, str] = {
+    Step.ADD_PATH.text(): f" in the workload's annotation {CHECK_PATH}.",
+    Step.OTHER_PATH.text(): f", and that no probe requests, in the annotation {CHECK_PATH}.",
+}
+"""How the request for a page ends, by its step, if chaosd knows no page to suggest."""
 
 _QUESTIONS = {
     "data": "whether it lost data",
@@ -61,12 +69,14 @@ def describe_untested(assessment: Assessment, workload: str) -> Iterator[str]:
     other_names = {spot.workload for spot in assessment.blind_spots} - {worst.workload, workload}
     others = [assessed for name, assessed in assessment.workloads.items() if name in other_names]
     without_pass = [assessed for assessed in others if assessed.outcome is not Outcome.SURVIVED]
-    # A command, which names a page to request, is the only step. It comes last, to be copied.
-    if worst.command:
+    # Naming a page to request is the only step. It comes last, so that a command can be copied.
+    lacks_requests = worst.code in (BlindSpotKind.REQUESTS, BlindSpotKind.CALLERS)
+    if worst.command or (lacks_requests and worst.step in _PAGE_STEPS):
         if without_pass:
             yield f"{name_worst_first(without_pass)} got no pass either."
         users = "users" if worst.workload == workload else f"the users of {worst.workload}"
-        yield f"To test what {users} get, name a page that they request: {worst.command}"
+        how = f": {worst.command}" if worst.command else _PAGE_STEPS[worst.step]
+        yield f"To test what {users} get, name a page that they request{how}"
         return
     whose = "" if worst.workload == workload else f" for {worst.workload}"
     yield f"Not tested{whose}: {spell_out(worst)}."

@@ -158,7 +158,7 @@ def call_health(
     except OSError as error:
         if channel.has_spoken or isinstance(error, TimeoutError):
             raise
-        # Nothing in a pod says whether a gRPC port uses TLS. The peer has rejected plain HTTP/2, so
+        # Few pods say whether a gRPC port uses TLS. The peer has rejected plain HTTP/2, so
         # try TLS. If that is rejected too, the first error counts.
         with suppress(ssl.SSLError, ConnectionError):
             return _call_or_close(

@@ -260,6 +260,7 @@ class CutSampler:
         check = with_reach_in_cut(check, pod, self._front_container)
         check = replace(check, lacks_http=lacks_http(self._first_pod, serving))
         check = replace(check, is_health_check=watched.has_path and serving.has_probed_path)
+        check = replace(check, path_hash=serving.path_hash)
         shown = Shown()
         if cut.packets != 0:  # otherwise the cut caused nothing that happened
             is_complete = bool(cut.packets) and cut.thaw is Thaw.HELD

@@ -34,8 +34,7 @@ def promised_seconds(probe: ContainerProbe | None) -> float | None:
     """
     if probe is None or probe.tcp_socket:
         return None
-    timing = ProbeTiming(probe.period_seconds, probe.timeout_seconds, probe.failure_threshold)
-    return timing.seconds_for_hang
+    return probe.timing.seconds_for_hang
 
 
 def suggest_probe(
@@ -90,11 +89,10 @@ def _copy_handler(probe: ContainerProbe) -> Settings | None:
         # Headers can hold secrets, so none are copied, and the probe may fail without them.
         if request.host or request.http_headers or not is_path(request.path):
             return None
-        scheme = {"scheme": "HTTPS"} if request.scheme == "HTTPS" else {}
-        return {"httpGet": {"path": request.path, "port": request.port, **scheme}}
+        return {"httpGet": {"path": request.path, "port": request.port, **request.transport}}
     if probe.grpc:
         service = {"service": probe.grpc.service} if probe.grpc.service else {}
-        return {"grpc": {"port": probe.grpc.port, **service}}
+        return {"grpc": {"port": probe.grpc.port, **service, **probe.grpc.transport}}
     return None
 
 

@@ -320,8 +320,8 @@ def suggest_url(
 ) -> str | None:
     """Return a URL that an Ingress seems to send to a Service, to suggest for ``chaosd try``.
 
-    The URL isn't called: a person checks it first. ``is_probed`` says whether a readiness probe
-    requests a path.
+    The URL isn't called: a person checks it first. ``is_probed`` says whether a probe requests a
+    path.
     """
     pages = api.pages(INGRESSES, namespace, Ingress, limit=PER_PAGE)
     all_rules = islice(chain.from_iterable(map(rules_of, chain.from_iterable(pages))), MAX_RULES)
@@ -329,11 +329,10 @@ def suggest_url(
         rules = [rule for rule in all_rules if rule.backends[0].service == service]
     except CallFailed:
         return None
-    for rule in sorted(rules, key=lambda rule: is_probed(rule.path or "/")):
+    for rule in rules:
         path = rule.path or "/"
-        # A stopping pod may rightly fail its readiness path. Of such paths, users call only "/", so
-        # that one is kept as the last choice.
-        if path != "/" and is_probed(path):
+        # A health check can't pass a kill. A rewrite may turn the rule's own path into "/".
+        if is_probed(path) or (rule.doubt and is_probed("/")):
             continue
         # For a mere suggestion, a rewrite or an unclear path type is no obstacle.
         plain = Rule(rule.source, rule.hosts, rule.path, Match.PREFIX, rule.backends)

@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from chaosd.measure.client.dial import dial
 from chaosd.measure.client.wire import SYSTEM_SOCKETS, Sockets
-from chaosd.measure.service.containers import TLS, ServingPod, bare_path
+from chaosd.measure.service.containers import HTTP2_ONLY, TLS, ServingPod, bare_path
 from chaosd.measure.service.readiness_path import may_say_unready
 from chaosd.measure.service.service_choice import Serving
 from chaosd.measure.service.traffic_choice import Request
@@ -35,11 +35,11 @@ class ApplicationPort:
         self._is_permitted = is_permitted
         is_behind_front = serving.shape.front and not serving.why_blind
         self._probes = {
-            probe.bare_path: (port, probe.scheme.lower() in TLS)
+            probe.bare_path: (port, probe.spoken in TLS)
             for container in pod.own_containers
             if is_behind_front and container.name == serving.shape.application
             for port, probe in container.http_probes().items()
-            if port != serving.port and not probe.host
+            if port != serving.port and not probe.host and probe.spoken not in HTTP2_ONLY
         }
         self._is_reachable: bool | None = None
         self.answers: tuple[Sample, ...] = ()

@@ -12,6 +12,7 @@ from chaosd.k8s import pods as k8s_pods
 from chaosd.k8s.mesh import mesh_sidecars
 from chaosd.k8s.meta import Record
 from chaosd.k8s.pods import Pod, PodSpec
+from chaosd.k8s.probe_timing import ProbeTiming
 
 TLS = frozenset({"https", "wss"})
 HTTP2_ONLY = frozenset({"http2", "h2c", "grpc"})
@@ -23,7 +24,15 @@ _FOR_OPERATORS = frozenset(
 )
 _HOST = re.compile(r"[\w-]{1,63}(\.[\w-]{1,63}){0,9}(:[0-9]{1,5})?", re.ASCII)
 _SAFE_HEADERS = {"host": _HOST, "x-forwarded-proto": re.compile("https?", re.ASCII | re.IGNORECASE)}
-_PATH_IN_COMMAND = re.compile(r"(?:://|localhost|127\.0\.0\.1)[^/\s]{0,100}(/[^\s'\"`|&<>)]*)")
+_PATH_IN_COMMAND = re.compile(
+    r"(?:://|localhost|127\.0\.0\.1|:[0-9]{2})[^/\s]{0,100}(/[^\s'\"`|&<>)]*)"
+)
+_TRANSPORTS = {"scheme": "HTTPS", "protocol": "HTTP2", "mode": "TLS"}
+"""The value of each of a probe's settings that isn't its default."""
+_HTTP_IN_COMMAND = re.compile(r"https?://|\b(curl|wget)\b")
+SUGGESTED_STARTUP = ProbeTiming(period=2, timeout=2, threshold=300)
+"""The timing of the startup probe that chaosd suggests. It is patient, because a startup probe that
+gives up has the container restarted."""
 
 
 def bare_path(path: str) -> str:
@@ -70,6 +79,21 @@ class ProbeHandler(Record, frozen=True):
     http_headers: tuple[Header, ...] | None = None
     service: str | None = None
     """The service that a gRPC probe asks about."""
+    protocol: str | None = None
+    """``HTTP2`` if an HTTP probe speaks HTTP/2 without TLS. The default is ``HTTP1``."""
+    mode: str | None = None
+    """``TLS`` if a gRPC probe uses that. The default is ``Plaintext``."""
+
+    @property
+    def spoken(self) -> str:
+        """The kind of HTTP that an HTTP probe speaks: ``http``, ``https`` or ``h2c``."""
+        return "h2c" if self.protocol == "HTTP2" else self.scheme.lower()
+
+    @property
+    def transport(self) -> dict[str, str]:
+        """The settings that a copy of it needs to connect in the same way."""
+        settings = {"scheme": self.scheme, "protocol": self.protocol, "mode": self.mode}
+        return {key: value for key, value in _TRANSPORTS.items() if settings[key] == value}
 
     @property
     def absolute_path(self) -> str:
@@ -106,7 +130,13 @@ class ContainerProbe(Record, frozen=True):
         if self.http_get:
             return {self.http_get.bare_path}
         command = " ".join(self.exec.command or ()) if self.exec else ""
-        return {*map(bare_path, _PATH_IN_COMMAND.findall(command))}
+        paths = {*map(bare_path, _PATH_IN_COMMAND.findall(command))}
+        # A URL without a path, as in `curl localhost:8080`, requests the root.
+        return {"/"} if not paths and _HTTP_IN_COMMAND.search(command) else paths
+
+    @property
+    def timing(self) -> ProbeTiming:
+        return ProbeTiming(self.period_seconds, self.timeout_seconds, self.failure_threshold)
 
 
 class ContainerPort(k8s_pods.ContainerPort, frozen=True):
@@ -146,6 +176,17 @@ class Container(k8s_pods.Container, frozen=True):
     @property
     def probes(self) -> list[ContainerProbe]:
         return [*self.gates, *filter(None, [self.liveness_probe])]
+
+    @property
+    def health_paths(self) -> set[str]:
+        """The paths of its health checks, as :func:`bare_path` spells them."""
+        startup = self.startup_probe
+        # The startup probe that chaosd suggests waits for the page that has failed. That is still
+        # a page, or the fix could never earn a pass.
+        if startup and startup.timing == SUGGESTED_STARTUP:
+            startup = None
+        probes = (self.readiness_probe, self.liveness_probe, startup)
+        return {path for probe in probes if probe for path in probe.bare_paths}
 
     @property
     def tcp_ports(self) -> list[ContainerPort]:
@@ -200,7 +241,12 @@ class Container(k8s_pods.Container, frozen=True):
         }
         for probe in filter(None, (self.readiness_probe, self.liveness_probe)):
             protocols |= dict.fromkeys(self._ports_checked(probe.grpc), "grpc")
-        return protocols | {port: get.scheme.lower() for port, get in self.http_probes().items()}
+        # A port that answers both versions of HTTP counts as HTTP/1.1, which can request a path.
+        probes = filter(None, (self.liveness_probe, self.readiness_probe))
+        requests = (probe.http_get for probe in probes if probe.http_get)
+        for request in sorted(requests, key=lambda request: request.spoken not in HTTP2_ONLY):
+            protocols |= dict.fromkeys(self._ports_checked(request), request.spoken)
+        return protocols
 
 
 class ServingSpec(PodSpec, frozen=True):
@@ -221,16 +267,16 @@ class ServingPod(Pod, frozen=True):
         return tuple(own for own in self.spec.containers or () if own.name not in proxies)
 
     def is_health_check(self, path: str | None, *, is_url: bool = False) -> bool:
-        """Whether a readiness or liveness probe requests this path, at any port.
+        """Whether a probe requests this path, even if it is ``/``.
 
-        ``/`` is a page for users too. So is a path that only a startup probe has: chaosd suggests
-        such probes. With ``is_url``, an ingress may remove a prefix on the way.
+        Any port counts, because a proxy in the pod may pass the request on. With ``is_url``, an
+        ingress may remove a prefix on the way.
         """
-        asked = bare_path(path or "/")
+        if path is None:
+            return False
+        asked = bare_path(path)
         containers = (*self.own_containers, *(self.spec.init_containers or ()))
-        pairs = ((each.readiness_probe, each.liveness_probe) for each in containers)
-        probes = (probe for pair in pairs for probe in pair if probe)
-        probed = {each for probe in probes for each in probe.bare_paths} - {"/"}
+        probed = {each for container in containers for each in container.health_paths}
         return asked in probed or (is_url and asked.endswith(tuple(probed)))
 
 

@@ -1,6 +1,6 @@
 """The ports to which an Ingress or an HTTPRoute sends users."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from msgspec import Struct
 
@@ -21,7 +21,10 @@ class RoutedPort(Struct, frozen=True):
         return self.path is not None and f"{bare}/".startswith(f"{self.path.rstrip('/')}/")
 
 
-def shortest_path(routes: Iterable[RoutedPort]) -> str | None:
-    """The most general path of these rules, for a person to check. chaosd doesn't request it."""
-    paths = (route.path for route in routes if route.path)
-    return min(paths, key=lambda path: (len(path), path), default=None)
+def suggest_page(routes: Iterable[RoutedPort], is_probed: Callable[[str], bool]) -> str | None:
+    """Return the most general path of these rules that no probe requests.
+
+    It is for a person to check: chaosd doesn't request it.
+    """
+    paths = sorted({route.path for route in routes if route.path}, key=lambda it: (len(it), it))
+    return next((path for path in paths if not is_probed(path)), None)

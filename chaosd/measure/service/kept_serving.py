@@ -427,8 +427,9 @@ def with_ports(check: ServiceCheck, serving: Serving) -> ServiceCheck:
         worker=serving.worker,
         routing=serving.routing,
         is_health_check=check.method is Method.PATH and serving.has_probed_path,
+        path_hash=serving.path_hash,
     )
-    if (check.is_health_check or check.method is not Method.PATH) and serving.routed_path != "/":
+    if check.is_health_check or check.method is not Method.PATH:
         check = replace(check, route_path=serving.routed_path)
     if check.method in (None, Method.ENDPOINTS):
         return check

@@ -28,6 +28,7 @@ from chaosd.k8s.owner_values import parse_local_service_port, parse_service_port
 from chaosd.k8s.roles import Role
 from chaosd.k8s.workers import is_worker
 from chaosd.kill.measurement_plan import Subject
+from chaosd.ledger.request_path import hash_path
 from chaosd.ledger.shown import MAX_UNCHECKED, Routing
 from chaosd.ledger.worker import Worker
 from chaosd.measure.service.application import role_in
@@ -40,7 +41,7 @@ from chaosd.measure.service.containers import (
     parse_last_word,
     parse_protocol,
 )
-from chaosd.measure.service.ingress_ports import RoutedPort, shortest_path
+from chaosd.measure.service.ingress_ports import RoutedPort, suggest_page
 from chaosd.measure.service.pod_shape import Shape, shape_of
 from chaosd.measure.service.routing import balances, has_sessions, is_node_local, leads_callers_to
 from chaosd.measure.service.services import Service, ServicePort, ServiceSlice
@@ -111,7 +112,10 @@ class Serving(Struct, frozen=True):
     has_sessions: bool = False
     """Whether any of the pod's Services has a session affinity."""
     routed_path: str | None = None
-    """A path that an Ingress or an HTTPRoute sends to the port. It is only for advice."""
+    """A path that an Ingress or an HTTPRoute sends to the port, and that no probe requests. It is
+    only for advice."""
+    path_hash: str = ""
+    """The hash of the path that its owner named; empty without one."""
     has_probed_path: bool = False
     """Whether the path that its owner named is a health check."""
 
@@ -189,9 +193,7 @@ class _PodPorts:
         starting = {port: own for own in containers for port in own.startup_requests()}
         self._containers = starting | self._containers | declaring
         self._at_startup = {
-            port: get.scheme.lower()
-            for own in containers
-            for port, get in own.startup_requests().items()
+            port: get.spoken for own in containers for port, get in own.startup_requests().items()
         }
         self._names = {
             port.container_port: port.name for own in containers for port in own.ports or ()
@@ -297,9 +299,13 @@ def choose_serving(
     """
     grace = pod.spec.termination_grace_period_seconds
     proxy = mesh_proxy(pod) or (subject.namespace_proxy if subject else None)
-    is_probed = subject is not None and pod.is_health_check(subject.path)
+    path = subject.path if subject else None
     unserved = Serving(
-        grace_seconds=grace, mesh_proxy=proxy, shape=shape_of(pod), has_probed_path=is_probed
+        grace_seconds=grace,
+        mesh_proxy=proxy,
+        shape=shape_of(pod),
+        path_hash=hash_path(path),
+        has_probed_path=pod.is_health_check(path),
     )
     choice = None
     if subject and subject.service is not None:
@@ -358,7 +364,6 @@ def _choose_service(
     options |= {name: chooser.consider(listings[name], None) for name in listings.keys() - options}
     best = min(options, key=lambda name: (options[name].rank, name))
     shape = shape_of(pod, options[best].serving.port)
-    routed_path = options[best].serving.routed_path
     return replace(
         options[best].serving,
         shape=replace(shape, mesh=options[best].serving.mesh_proxy),
@@ -369,7 +374,6 @@ def _choose_service(
         bypasses_balancer=has_balancer and not is_reachable,
         local_service=local_service,
         has_sessions=is_sticky,
-        routed_path=None if pod.is_health_check(routed_path) else routed_path,
     )
 
 
@@ -414,7 +418,7 @@ class _Chooser:
         if self._named_port is not None:
             return _Option((), self._at_named_port(served, ports, service))
         if port := self._choose_port(ports):
-            served = _at_port(served, port, ports)
+            served = _at_port(self._pod, served, port, ports)
             if any(other.takes_path for other in _usable(ports)):
                 served = replace(served, lacks_http=False)
         else:
@@ -488,7 +492,7 @@ class _Chooser:
                 f"port {named} of Service {served.service} doesn't say that it speaks HTTP or gRPC"
             )
             return replace(served, why_blind=why, lacks_http=True)
-        return replace(_at_port(served, port, ports), is_port_chosen=True)
+        return replace(_at_port(self._pod, served, port, ports), is_port_chosen=True)
 
 
 def _usable(ports: Sequence[_Port]) -> list[_Port]:
@@ -498,7 +502,7 @@ def _usable(ports: Sequence[_Port]) -> list[_Port]:
     return [port for port in usable if not port.is_second_choice] or usable
 
 
-def _at_port(served: Serving, port: _Port, ports: Sequence[_Port]) -> Serving:
+def _at_port(pod: ServingPod, served: Serving, port: _Port, ports: Sequence[_Port]) -> Serving:
     request = next(iter(port.container.requests_at({port.number})), None)
     readiness = replace(port.container, liveness_probe=None).http_probes()
     checkable_first = sorted(ports, key=lambda other: other.protocol is None)
@@ -517,7 +521,7 @@ def _at_port(served: Serving, port: _Port, ports: Sequence[_Port]) -> Serving:
         has_pre_stop=port.container.pre_stop is not None,
         shown_port=port.shown,
         lacks_http=not port.takes_path,
-        routed_path=shortest_path(port.routes),
+        routed_path=suggest_page(port.routes, pod.is_health_check),
         other_ports=tuple(others[:MAX_UNCHECKED]),
     )
 

@@ -7,8 +7,7 @@ traffic until that works. Users get it as a YAML patch, or as a sentence where n
 
 from chaosd.evidence.fixes.patches import with_note, write_container_patch
 from chaosd.k8s.patches import Settings
-from chaosd.k8s.probe_timing import ProbeTiming
-from chaosd.measure.service.containers import Container, Patchable, ServingPod
+from chaosd.measure.service.containers import SUGGESTED_STARTUP, Container, Patchable, ServingPod
 from chaosd.measure.service.new_probe import (
     NEW_PROBE_TIMEOUT_SECONDS,
     PEERS_FIRST,
@@ -18,16 +17,14 @@ from chaosd.measure.service.new_probe import (
 from chaosd.measure.service.service_choice import Serving
 from chaosd.measure.service.traffic_choice import Request
 
-_STARTUP = ProbeTiming(period=2, timeout=NEW_PROBE_TIMEOUT_SECONDS, threshold=300)
-"""Patient, because a startup probe that gives up has the container restarted."""
 _STARTUP_TIMING = {
-    "periodSeconds": _STARTUP.period,
-    "timeoutSeconds": _STARTUP.timeout,
-    "failureThreshold": _STARTUP.threshold,
+    "periodSeconds": SUGGESTED_STARTUP.period,
+    "timeoutSeconds": SUGGESTED_STARTUP.timeout,
+    "failureThreshold": SUGGESTED_STARTUP.threshold,
 }
 _STARTUP_COST = (
     "A container that hangs at startup is then restarted after"
-    f" {round(_STARTUP.seconds_for_hang / 60)} minutes."
+    f" {round(SUGGESTED_STARTUP.seconds_for_hang / 60)} minutes."
 )
 
 
@@ -76,8 +73,8 @@ def _choose_handler(
         # If a readiness or startup probe sends a request already, that wasn't enough.
         is_asked = any(probe.http_get for probe in application.gates)
         if not (is_asked or liveness.http_headers or liveness.host):
-            scheme = {"scheme": "HTTPS"} if liveness.scheme == "HTTPS" else {}
-            return {"httpGet": {"path": request.path, "port": liveness.port, **scheme}}, None
+            get = {"path": request.path, "port": liveness.port, **liveness.transport}
+            return {"httpGet": get}, None
     handler = repeat_request(request, serving.port, application)
     front = serving.shape.front  # a proxy container that has the port in the application's place
     return handler, front and f"Container {front} must pass the kubelet's request on."

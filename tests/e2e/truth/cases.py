@@ -46,17 +46,30 @@ class Case:
     by_hand: Json = field(default_factory=dict, compare=False)
     """The changes to the workload by which its owner follows that advice."""
 
+    is_path_probed: bool = False
+    """Whether a fix has made its owner's path that of its readiness probe."""
+
     def fixed(self) -> Case:
         """What is expected once all suggested fixes are applied."""
         workload = replace(self.workload, **self.by_hand)
+        # A pod that is Ready too early despite a readiness probe gets a startup probe instead.
+        gets_readiness_probe = workload.probe is None and "readyTooEarly" in self.has
+        gets_new_handler = workload.probe != "http" and "frozenPodStaysInService" in self.has
         return replace(
-            self, workload=workload, served="yes", has=(), may_have=(), hides=(), advice=()
+            self,
+            workload=workload,
+            served="yes",
+            has=(),
+            may_have=(),
+            hides=(),
+            advice=(),
+            is_path_probed=gets_readiness_probe or gets_new_handler,
         )
 
     @property
     def best(self) -> str:
         """The result if its callers were served. Only its owner's path can pass."""
-        return "survived" if self.workload.check_path else "recovered"
+        return "survived" if self.workload.check_path and not self.is_path_probed else "recovered"
 
     @property
     def expected(self) -> str:

@@ -100,7 +100,7 @@ def test_only_a_real_test_without_failures_is_an_all_clear(intent, cost, is_all_
     },
 )
 def test_a_recovery_says_what_it_is_worth_and_ends_with_one_command(check, lead):
-    account = tell_intent(checked(check))
+    account = tell_intent(checked(replace(check, route_path="/")))
     assert account.word == "recovered"
     assert account.next_step == (
         f"{lead} To test what users get, name a page that they request:"

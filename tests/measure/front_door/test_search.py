@@ -236,6 +236,8 @@ def test_urls_for_people():
     api = shop(ingress(path="/api", type=VAGUE)).process().connection.api
     assert suggest_url(api, "shop", "web", lambda path: path == "/api/up") == f"{PLAIN}/api"
     assert suggest_url(api, "shop", "web", lambda path: path == "/api") is None
+    root = shop(ingress()).process().connection.api
+    assert suggest_url(root, "shop", "web", lambda path: path == "/") is None
     assert suggest_url(api, "shop", "cart", lambda _: False) is None
     assert parse_url("HTTP://[::1]:81?a=1#b").url == "http://[::1]:81/?a=1"
     for url in (

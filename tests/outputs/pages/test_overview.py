@@ -167,7 +167,7 @@ def test_the_bars_are_stacked_to_scale():
 
 
 def test_with_labels_alone_failures_come_first_and_then_one_step_toward_passes():
-    health = replace(KEPT, method=Method.PROBE_PATH)
+    health = replace(KEPT, method=Method.PROBE_PATH, route_path="/")
     fleet = fleet_of(*of_chart("weak", 2, SLOW, check=health), *of_chart("base", 5, check=health))
     lines = report(fleet).splitlines()
     command = "kubectl -n shop annotate deployment/base.0 chaosd.io/check-path=/"
@@ -180,6 +180,12 @@ def test_with_labels_alone_failures_come_first_and_then_one_step_toward_passes()
     ]
     assert command in view(fleet).words
     assert len(lay_out(fleet, Selection(group="recovered")).rows) == 5
+
+
+def test_without_a_route_the_overview_asks_for_a_page():
+    fleet = fleet_of(*of_chart("base", 2, check=replace(KEPT, method=Method.PROBE_PATH)))
+    assert "name a page that they request in the annotation" in view(fleet).words
+    assert "check-path=" not in report(fleet)
 
 
 def test_one_line_counts_the_passes_with_a_blind_spot():

@@ -2,11 +2,12 @@
 
 from msgspec.structs import replace
 
+from chaosd.ledger.request_path import hash_path
 from chaosd.ledger.rules import put_intent
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 
 CHECKS = {
-    "survived": ServiceCheck(Served.YES, "web", Method.PATH, tries=160),
+    "survived": ServiceCheck(Served.YES, "web", Method.PATH, tries=160, path_hash=hash_path("/")),
     "connected": ServiceCheck(Served.YES, "web", Method.CONNECTIONS, tries=160),
     "failed": ServiceCheck(Served.NO, "web", Method.PATH, tries=160, failed=40, seconds=4),
     "recovered": ServiceCheck(Served.NO_SERVICE),
