@@ -81,6 +81,12 @@ def find_real_errors(shown: Shown, workload: str) -> RealErrors | None:
     return None
 
 
+def has_unexplained_errors(shown: Shown) -> bool:
+    """Whether any workload's real requests had errors that weren't shown to be the usual ones."""
+    readings = filter(None, map(judge_traffic, shown.traffic.values()))
+    return any(it.counts.after.errors and it.level is not Level.CALM for it in readings)
+
+
 def doubt_drained_checks(shown: Shown) -> dict[str, ServiceCheck]:
     """Return the results of chaosd's own test requests in a node's drain, by workload.
 

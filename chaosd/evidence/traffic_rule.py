@@ -14,8 +14,8 @@ may fail all requests. They did harm if clearly more requests failed. Callers th
 produce few errors, so a kill with an allowance of a minute or less also did harm if a fifth of its
 requests still fail in the fourth minute.
 
-Errors can have other causes, so harm fails a kill only if the last such kill did harm too, and no
-other workload was killed beside all of them.
+Errors can have other causes, so harm fails a kill only if the last such kill that could be judged
+did harm too, and no other workload was killed beside all of them.
 
 Harm is neither found nor ruled out if:
 

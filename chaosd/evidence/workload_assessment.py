@@ -26,8 +26,11 @@ from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.survival import has_withstood
 from chaosd.evidence.tested_container import Aim, aim_of
 from chaosd.evidence.traffic_findings import with_doubt
+from chaosd.evidence.traffic_rule import is_harm_repeated
 from chaosd.evidence.weakness_table import (
     CALLER_STAYS,
+    FAILS,
+    KEEPS_FAILING,
     LOSES_DATA,
     NO_CAPACITY,
     NO_READY_ENDPOINT,
@@ -47,6 +50,8 @@ from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import Served, Shown, Weakness
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.ledger.worker import Worker
+
+_REAL_HARM = (FAILS, KEEPS_FAILING)
 
 
 class WorkloadAssessment(Struct, frozen=True, gc=False):
@@ -173,8 +178,7 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
             if stored.code in ignored:
                 continue
             weakness = with_custom_resource_note(stored, self.workload)
-            # Errors in real traffic may be chance until they fail a kill, so say that.
-            if not self.failed and facts_of_weakness(weakness.code).needs_repeat:
+            if self.may_be_chance(weakness.code):
                 weakness = with_doubt(weakness, self.shown.traffic.get(self.workload))
             weaknesses.append(weakness)
         return tuple(weaknesses)
@@ -183,6 +187,24 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     def weaknesses(self) -> tuple[Weakness, ...]:
         """All weaknesses that the kill showed, lost data first."""
         return (*self.failures, *self.stored_weaknesses)
+
+    def may_be_chance(self, code: str) -> bool:
+        """Whether a weakness is harm in real traffic that no failure or repeat has confirmed."""
+        if self.failed or not facts_of_weakness(code).needs_repeat:
+            return False
+        counted = self.shown.traffic.get(self.workload)
+        return not (counted and is_harm_repeated(counted))
+
+    @property
+    def has_real_harm(self) -> bool | None:
+        """Whether real traffic showed harm, or ruled it out; None if it couldn't be judged.
+
+        Noise, missing counts, another kill or a rollout can each leave that open. Such a kill
+        neither confirms the harm of an earlier one, nor clears it.
+        """
+        if any(weakness.code in _REAL_HARM for weakness in self.stored_weaknesses):
+            return True
+        return False if any(code in self.shown.passed for code in _REAL_HARM) else None
 
     def rules_out(self, weakness: Weakness, earlier: WorkloadAssessment) -> bool:
         """Whether this kill is the retest that clears a weakness which an ``earlier`` one found."""

@@ -592,9 +592,12 @@ def _notify_weaknesses(situation: Situation, sent: SentLog) -> Iterator[Notifica
             if is_withdrawn or weakness_prefix + weakness.key in sent.notifications:
                 continue
             text = f"The test showed that {weakness.said}."
-            text += f"\n\nSuggested fix:\n\n{weakness.remedy}" if weakness.remedy else ""
-            found = _about_kill(weakness_prefix + weakness.key, intent, situation.zone, text)
             note = None if assessed and assessed.failed else "weakness found"
+            if assessed and assessed.may_be_chance(weakness.code):
+                note = "awaits a retest"
+            elif weakness.remedy:
+                text += f"\n\nSuggested fix:\n\n{weakness.remedy}"
+            found = _about_kill(weakness_prefix + weakness.key, intent, situation.zone, text)
             yield replace(found, ends=fixed_prefix + weakness.key, note=note)
         for key, seen in _list_retested(intent, assessed).items():
             if weakness_prefix + key not in sent.notifications:

@@ -58,11 +58,6 @@ class RealTrafficCheck(AdditionalCheck):
         """The stored counts. Records of releases up to 0.4.0 have only a conclusion."""
         return self.main.shown.traffic.get(self.main.workload)
 
-    @property
-    def awaits_repeat(self) -> bool:
-        """Whether the same harm in the next such kill would fail that one."""
-        return bool(self._weakness_code and self._counted) and self.result.effect is Effect.DOUBTS
-
     @cached_property
     @override
     def result(self) -> AdditionalResult:

@@ -10,8 +10,9 @@ mean, and any ``doubt`` that keeps them from blaming or clearing the workload.
 
 import math
 
-from chaosd.evidence.traffic_rule import Doubt, Reading
+from chaosd.evidence.traffic_rule import Doubt, Level, Reading
 from chaosd.ledger.traffic import Counted, SourceCounts
+from chaosd.text import several
 
 FIX_STOP = (
     "Let the old pod finish its requests: add a preStop sleep of 10 s, and exit gracefully on"
@@ -78,8 +79,34 @@ def describe_calm(counts: SourceCounts, counted: Counted) -> str:
 
 def describe_briefly(counts: SourceCounts) -> str:
     """Give the errors in a clause for a kill's result, without the comparison."""
-    errors = f"{counts.after.errors:,.0f} errors in {counts.after.total:,.0f} requests"
+    errors = count_errors(counts)
     return f"{counts.source} counted {errors} from real {counts.who}{_note_retries(counts)}"
+
+
+def describe_counts(reading: Reading, counted: Counted, workload: str | None) -> str:
+    """Give the counts in a clause for a kill's result, with what they show or why that is unknown.
+
+    ``workload`` is whose requests they are, if the result's headline doesn't say that.
+    """
+    counts = reading.counts
+    errors = round(counts.after.errors)
+    counter = "your gateway" if counts.who == "users" else "your mesh"
+    requests = several(round(counts.after.total), "request")
+    requests += f" to {workload}" if workload else ""
+    if reading.level is Level.CALM:
+        limit = "this kill may cost" if counted.unavoidable and errors else "usual"
+        number = f" ({errors:,})" if errors else ""
+        return f"{counter} counted {requests}, with no more errors than {limit}{number}"
+    failures = several(errors, "error") if errors else "no errors"
+    figures = f"{counter} counted {failures} in {requests}{_note_retries(counts)}"
+    if reading.level is Level.HARM:
+        return f"{figures}, which is more than usual"
+    if reading.level is Level.NOTHING:
+        return f"{figures}, but its traffic is too low or too noisy to rule out harm"
+    if reading.doubt is Doubt.UNCLEAR:
+        return f"{figures}, and chaosd can't tell whether the kill caused that"
+    doubt = describe_errors(reading, counted).removeprefix(f"{_describe_figures(counts)}, but ")
+    return f"{figures}, but {doubt}"
 
 
 def name_other_kill(counted: Counted, reading: Reading | None) -> str | None:
@@ -95,10 +122,16 @@ def name_other_kill(counted: Counted, reading: Reading | None) -> str | None:
     return f"chaosd was {activity} at that time, which may have caused the errors"
 
 
+def count_errors(counts: SourceCounts) -> str:
+    """Give the bare figures after a kill, such as "37 errors in 1,100 requests"."""
+    errors, requests = round(counts.after.errors), round(counts.after.total)
+    return f"{several(errors, 'error')} in {several(requests, 'request')}"
+
+
 def _describe_figures(counts: SourceCounts) -> str:
     return (
-        f"{counts.after.errors:,.0f} errors in {counts.after.total:,.0f} requests"
-        f" in the {counts.seconds:.0f} s after the kill, as {counts.source} counts them"
+        f"{count_errors(counts)} in the {counts.seconds:.0f} s after the kill,"
+        f" as {counts.source} counts them"
     )
 
 

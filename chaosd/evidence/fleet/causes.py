@@ -129,10 +129,9 @@ class Cause(Struct, frozen=True, rename="camel"):
 
     @property
     def harm(self) -> str | None:
-        """A sentence on how many did not survive, or that none may need the fix; else None."""
+        """A sentence on how many did not survive; None if all did."""
         if not self.failed:
-            is_doubted = facts_of_weakness(self.code).needs_repeat
-            return "That may be chance: no retest has confirmed it yet." if is_doubted else None
+            return None
         if self.backends:
             return f"{several(self.failed_backends, 'service')} did not survive a freeze."
         subject = "It" if self.services == 1 else f"{self.failed:,}"

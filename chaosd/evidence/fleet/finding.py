@@ -84,12 +84,17 @@ class Finding(Struct, frozen=True):
         return *inherited[:_MAX_INHERITED], *own
 
     @property
+    def may_be_chance(self) -> bool:
+        """Whether the finding is harm in real traffic that only one kill has shown."""
+        return self.assessment.may_be_chance(self.code)
+
+    @property
     def may_be_withdrawn(self) -> bool:
         """Whether ``chaosd forgive`` withdraws the finding. Nothing excuses lost data."""
         if self.is_established:
             return False
-        is_failure = self.assessment.has_own_failure or self.is_unclean_exit
-        return is_failure and not self.assessment.has_lost_data
+        is_harm = self.assessment.has_own_failure or self.is_unclean_exit or self.may_be_chance
+        return is_harm and not self.assessment.has_lost_data
 
     @property
     def is_unclean_exit(self) -> bool:

@@ -78,7 +78,7 @@ class Judgement(Struct, frozen=True, rename="camel"):
     to_fix: tuple[ToFix, ...] = ()
     """The causes of ``weaknesses``, without the risks."""
     to_retest: tuple[ToFix, ...] = ()
-    """The causes from before a change of setup or ``chaosd forgive``, which await a retest."""
+    """The causes that await a retest: after a change or ``chaosd forgive``, or maybe chance."""
     fixed: tuple[Fixed, ...] = ()
     """The fixes that a later kill has confirmed."""
     risks: int = 0

@@ -198,7 +198,8 @@ class Overview(Struct, frozen=True, rename="camel"):
             )
         if changed := self.counts.changed:
             waiting = several(changed, "awaits", "await")
-            sentences.append(f"{waiting} a retest, after a change or chaosd forgive.")
+            why = "after a change, chaosd forgive, or errors that may be chance"
+            sentences.append(f"{waiting} a retest, {why}.")
         return " ".join(sentences) or None
 
 

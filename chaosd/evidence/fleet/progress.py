@@ -12,6 +12,9 @@ keeps track of each *finding*: a failure, or a weakness that a kill showed. For 
 After ``chaosd forgive``, a failure is *withdrawn*, and also awaits a retest. Findings and their
 fixes expire with the original kill, after 90 days.
 
+Harm in real traffic that only one kill has shown may be chance. It stays open until a calm kill
+rules it out, but the workload only awaits a retest, and needs no fix yet.
+
 Only this module decides whether something is fixed. The report, a policy's ``after``, messages and
 the pages all ask it. Whether a kill may be repeated is another question: see ``later_kills``.
 """
@@ -47,8 +50,8 @@ class ServiceStatus(StrEnum):
 
     NEEDS_FIX = "needsFix"
     CHANGED = "changed"
-    """The workload awaits a retest: its setup changed after a finding, or a failure was
-    forgiven."""
+    """The workload awaits a retest: its setup changed after a finding, a failure was forgiven,
+    or its harm in real traffic may be chance."""
     PASSED = "passed"
     RECOVERED = "recovered"
     """The workload failed no test, but only its health check or connections were tested."""
@@ -65,6 +68,8 @@ class Standing(Enum):
     OPEN = auto()
     INTERMITTENT = auto()
     """The workload fails sometimes: a pass followed, but not the change that a fix needs."""
+    MAY_BE_CHANCE = auto()
+    """Real traffic showed harm in one kill, and no other has confirmed it or ruled it out."""
     WITHDRAWN = auto()
     """A person has forgiven the finding, and no kill has repeated the test since."""
     UNCONFIRMED = auto()
@@ -101,6 +106,8 @@ class ToFix(Struct, frozen=True, rename="camel"):
     """Whether the workload has also passed that test since, without a fix."""
     is_withdrawn: bool = False
     """Whether a person has forgiven the failure."""
+    may_be_chance: bool = False
+    """Whether the cause is harm in real traffic that only one kill has shown."""
     is_cluster_dns: bool = False
     """Whether the workload is cluster DNS, and a node died with all its pods."""
 
@@ -194,11 +201,11 @@ class Progress:
 
     def _worst_standing(self, is_meant: Callable[[Finding], bool]) -> Standing:
         """Return the worst standing among the findings that ``is_meant`` selects."""
+        certain, doubted = self._split_open()
         worst_first: dict[Standing, Iterable[Finding]] = {
-            Standing.OPEN: (
-                finding for finding in self._open.values() if not finding.is_intermittent
-            ),
-            Standing.INTERMITTENT: self._open.values(),
+            Standing.OPEN: (finding for finding in certain.values() if not finding.is_intermittent),
+            Standing.INTERMITTENT: certain.values(),
+            Standing.MAY_BE_CHANCE: doubted.values(),
             Standing.WITHDRAWN: self._withdrawn.values(),
             Standing.UNCONFIRMED: self._unconfirmed.values(),
             Standing.FIXED: (finding for finding, _ in self._list_fixes()),
@@ -207,6 +214,22 @@ class Progress:
             if any(map(is_meant, findings)):
                 return standing
         return Standing.ABSENT
+
+    def _split_open(self) -> tuple[dict[object, Finding], dict[object, Finding]]:
+        """Split the open findings into those that need a fix, and those that may be chance."""
+        # What explains an open failure has been confirmed before, and has that failure's fix.
+        causes = {code for finding in self._open.values() for code in finding.explained_by}
+        doubted = {
+            key: finding
+            for key, finding in self._open.items()
+            if finding.may_be_chance and key not in causes
+        }
+        return {key: finding for key, finding in self._open.items() if key not in doubted}, doubted
+
+    def awaits_repeat(self, kind: FailureKind) -> bool:
+        """Whether a kill of this kind and setup showed harm that may be chance."""
+        _, doubted = self._split_open()
+        return any(finding.assessment.kind is kind for finding in doubted.values())
 
     def _list_fixes(self) -> Iterator[tuple[Finding, WorkloadAssessment]]:
         """Yield the findings that a retest has closed, unless luck may have done that."""
@@ -223,9 +246,10 @@ class Progress:
     @property
     def status(self) -> ServiceStatus:
         """The workload's status. Any finding that isn't settled outranks a pass."""
-        if self._open:
+        certain, doubted = self._split_open()
+        if certain:
             return ServiceStatus.NEEDS_FIX
-        if self._unconfirmed or self._withdrawn:
+        if doubted or self._unconfirmed or self._withdrawn:
             return ServiceStatus.CHANGED
         return ServiceStatus.UNJUDGED if self._doubted_kinds else self._setup_result
 
@@ -389,11 +413,12 @@ class Progress:
                     self._unconfirmed[key] = finding
 
     def weaknesses(self, zone: str) -> Iterator[Weakness]:
-        """Word the open findings: lost data, other failures from the newest on, then weaknesses.
+        """Word what needs a fix: lost data, other failures from the newest on, then weaknesses.
 
         Dates are in ``zone``.
         """
-        failures = [finding for finding in self._open.values() if not finding.weakness]
+        certain, _ = self._split_open()
+        failures = [finding for finding in certain.values() if not finding.weakness]
         failures.sort(
             key=lambda finding: (finding.assessment.has_lost_data, finding.assessment.at),
             reverse=True,
@@ -409,23 +434,28 @@ class Progress:
             if finding.is_intermittent:
                 seen += f". {FAILS_SOMETIMES}"
             yield Weakness(finding.code, seen, finding.remedy, finding.assessment.dependency)
-        yield from (finding.weakness for finding in self._open.values() if finding.weakness)
+        yield from (finding.weakness for finding in certain.values() if finding.weakness)
 
     @property
     def unknown(self) -> Mapping[str, str]:
         """Why a weakness could not be ruled out, by its key."""
-        return {key: why for key, why in self._unknown.items() if key not in self._open}
+        unknown = {key: why for key, why in self._unknown.items() if key not in self._open}
+        _, doubted = self._split_open()
+        weaknesses = filter(None, (finding.weakness for finding in doubted.values()))
+        return unknown | {weakness.key: weakness.said for weakness in weaknesses}
 
     @property
     def to_fix(self) -> tuple[ToFix, ...]:
-        """The causes of the open findings."""
-        return _list_causes(self._open)
+        """The causes of the open findings, unless they may be chance."""
+        certain, _ = self._split_open()
+        return _list_causes(certain)
 
     @property
     def to_retest(self) -> tuple[ToFix, ...]:
-        """What an earlier setup showed or a person withdrew, and no kill has retested since."""
+        """What an earlier setup showed, a person withdrew or may be chance, until its retest."""
+        _, doubted = self._split_open()
         withdrawn = (replace(cause, is_withdrawn=True) for cause in _list_causes(self._withdrawn))
-        return *_list_causes(self._unconfirmed), *withdrawn
+        return *_list_causes(self._unconfirmed | doubted), *withdrawn
 
     @property
     def fixed(self) -> tuple[Fixed, ...]:
@@ -455,6 +485,7 @@ def _list_causes(findings: Mapping[object, Finding]) -> tuple[ToFix, ...]:
             has_failed=finding.weakness is None or key in with_failure,
             remedy=finding.remedy or None,
             fails_sometimes=key in intermittent,
+            may_be_chance=finding.may_be_chance and key not in with_failure,
             is_cluster_dns=finding.assessment.is_cluster_dns,
         )
         for key, finding in findings.items()

@@ -25,7 +25,6 @@ from msgspec.structs import astuple, replace
 
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.cascades import MAX_KILLS, BystanderEvidence, Series, find_bystander_evidence
-from chaosd.evidence.checks.real_traffic import RealTrafficCheck
 from chaosd.evidence.checks.service import follows_pod
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.fleet.finding import Finding
@@ -107,6 +106,8 @@ class PastKill(Struct, frozen=True, gc=False):
     """Whether it showed a failure or a weakness, other than a caller's."""
     awaits_repeat: bool = False
     """Whether real traffic showed harm or another workload fell, which only a repeat confirms."""
+    has_real_harm: bool | None = None
+    """Whether real traffic showed harm, or ruled it out; None if it couldn't be judged."""
     dead_end: DeadEnd = DeadEnd.NO
     """Whether it would have no verdict again, with the same setup and ``check_settings``."""
     check_settings: str | None = None
@@ -307,7 +308,10 @@ def _summarize_result(
         proxied=proxy_of(assessed),
         passed_by=method_of_pass(assessed),
         has_finding=has_failed or (outcome.is_conclusive and has_own_weakness),
-        awaits_repeat=outcome is Outcome.UNMEASURED and _awaits_repeat(assessed),
+        awaits_repeat=any(
+            assessed.may_be_chance(weakness.code) for weakness in assessed.weaknesses
+        ),
+        has_real_harm=assessed.has_real_harm,
         dead_end=DeadEnd.NO if has_caveat else dead_end_of(assessed),
         check_settings=assessed.shown.check_settings,
         may_be_false_pass=_may_be_false_pass(assessed),
@@ -346,12 +350,6 @@ def _hash_test(assessed: WorkloadAssessment) -> int:
         witnessed and (witnessed.tolerance, witnessed.lost),
     )
     return int.from_bytes(sha256(repr(test).encode()).digest()[:7])
-
-
-def _awaits_repeat(assessed: WorkloadAssessment) -> bool:
-    """Whether real traffic showed harm that may be chance, until a second kill shows it too."""
-    checks = assessed.checks.additional
-    return any(isinstance(check, RealTrafficCheck) and check.awaits_repeat for check in checks)
 
 
 def _summarize_intent(intent: Intent, zone: str) -> Iterable[PastKill]:

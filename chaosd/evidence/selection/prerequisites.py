@@ -113,7 +113,7 @@ def _explain_unfixed_failure(
     withdrawals: Sequence[int],
     standings: Standings | None,
 ) -> str | None:
-    """Say which earlier failure the report still holds against a workload; None if none.
+    """Say which earlier failure or harm the report holds against a workload; None if none.
 
     ``last`` is its newest pass, and ``kills`` are all that still count.
     """
@@ -122,8 +122,8 @@ def _explain_unfixed_failure(
     # The report's judgement is slow, and most workloads need none: they have no failure, or only
     # with another setup. That is certain only by the stable hash of a setup. With the older hash,
     # the kills in between may still tie a failure to this setup.
-    failed = (kill for kill in kills if kill.outcome is Outcome.FAILED and kill.kind is last.kind)
-    revisions = (kill.revision for kill in failed)
+    harmful = (kill for kill in kills if kill.outcome is Outcome.FAILED or kill.has_real_harm)
+    revisions = (kill.revision for kill in harmful if kill.kind is last.kind)
     are_outdated = all(then.stable_setup and has_new_setup(then, revision) for then in revisions)
     if are_outdated and not withdrawals:
         return None
@@ -138,6 +138,8 @@ def _explain_unfixed_failure(
         f" failed, and chaosd saw no fix in between. {step}",
         Standing.WITHDRAWN: f"its failed {noun} was forgiven, but it still needs a new pass",
     }
+    if judgement.awaits_repeat and judgement.standing not in reasons:
+        return f"real requests failed in an earlier {noun}, and no retest has ruled that out"
     return reasons.get(judgement.standing)
 
 

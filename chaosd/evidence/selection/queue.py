@@ -39,6 +39,8 @@ from chaosd.ledger.ledger import Revision
 from chaosd.ledger.request_path import hash_path
 
 _KILLS_PER_RETEST = 3
+_MAX_UNJUDGED_RETESTS = 3
+"""After so many retests whose real traffic couldn't be judged, a workload waits for its turn."""
 _AGING_AFTER_RELEASE = 3
 """A test counts as so many times older once there is a newer release."""
 
@@ -99,6 +101,8 @@ class _RetestState(Struct, gc=False):
     retested_at: dict[RetestReason, datetime] = field(default_factory=dict)
     """When each kind of change last got a retest."""
     retest_ids: set[str] = field(default_factory=set)
+    tries_left: int = 0
+    """How many more retests it may get to confirm or rule out harm in real traffic."""
 
     def add(self, kill: PastKill) -> None:
         """Take in the workload's next kill of this kind."""
@@ -116,9 +120,19 @@ class _RetestState(Struct, gc=False):
         elif kill.outcome.has_passed and not may_be_luck:
             self.finding = None
         self.note_finding(kill)
+        self._count_try(kill)
         self.last_turn = kill
         if kill.has_finding or kill.outcome.has_passed:
             self.last_clear = kill
+
+    def _count_try(self, kill: PastKill) -> None:
+        """Keep a retest due for as long as no kill's real traffic could be judged."""
+        if kill.has_real_harm and kill.awaits_repeat:
+            self.tries_left = _MAX_UNJUDGED_RETESTS
+        elif kill.has_real_harm is None and kill.outcome is not Outcome.FAILED:
+            self.tries_left = max(0, self.tries_left - 1)
+        else:
+            self.tries_left = 0
 
     def note_finding(self, kill: PastKill) -> None:
         """Open or close the finding for this kill's kind of failure."""
@@ -151,7 +165,7 @@ class _RetestState(Struct, gc=False):
             return RetestReason.SETUP
         if self.finding and has_new_release(self.finding.revision, revision):
             return RetestReason.RELEASE
-        if last and last.awaits_repeat:
+        if self.tries_left or (last and last.awaits_repeat):
             return RetestReason.NONE
         has_new_path = path_hash and last and last.path_hash not in (None, path_hash)
         return RetestReason.PATH if has_new_path else None
@@ -287,6 +301,9 @@ class Turns:
             retested_at = state.retested_at.get(change)
             if retested_at is None or self._now - retested_at >= _RETEST_GAPS[change]:
                 return change
+        # A retest that couldn't be judged hasn't been one, so the next needn't wait for a week.
+        if 0 < state.tries_left < _MAX_UNJUDGED_RETESTS:
+            return RetestReason.NONE
         # The workload itself isn't due, but its freeze may confirm the fix of a stuck client.
         return RetestReason.RELEASE if self._callers.may_skip_queue(workload) else None
 

@@ -27,6 +27,8 @@ class FailureStanding(NamedTuple):
     """Whether they are open, fixed, intermittent and so on."""
     has_failure_to_withdraw: bool
     """Whether ``chaosd forgive`` would withdraw a failure."""
+    awaits_repeat: bool
+    """Whether real traffic showed harm that no later kill has confirmed or ruled out."""
 
 
 class Standings:
@@ -62,7 +64,9 @@ class Standings:
             return known[1]
         progress = Progress.of_kills(workload, unpack_records(kills), as_of, revision, withdrawals)
         judgement = FailureStanding(
-            progress.standing_of_failure(kind), progress.has_failure_to_withdraw
+            progress.standing_of_failure(kind),
+            progress.has_failure_to_withdraw,
+            progress.awaits_repeat(kind),
         )
         self._known[workload, kind] = inputs, judgement
         return judgement

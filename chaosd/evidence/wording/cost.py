@@ -11,7 +11,7 @@ The figures come from chaosd's *checks*, such as test requests to the Service, a
 sentence of each.
 """
 
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterator, Sequence
 
 from chaosd.actions import facts_of
 from chaosd.config.model import ETCD
@@ -20,10 +20,12 @@ from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.combined import CombinedChecks
 from chaosd.evidence.checks.table import checks_of
 from chaosd.evidence.coverage import Basis
+from chaosd.evidence.fixes.real_traffic import count_errors, describe_counts
 from chaosd.evidence.measurement import Measurement, weigh
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.service_figures import describe_failed, in_seconds
 from chaosd.evidence.timeline.rows import whole_seconds
+from chaosd.evidence.traffic_rule import judge_traffic
 from chaosd.evidence.witness import describe_cost_to_witness, is_outage_too_long
 from chaosd.evidence.wording.checks.base import CheckWording
 from chaosd.evidence.wording.checks.combined import CombinedWording
@@ -65,11 +67,27 @@ def describe_cost(kill: Kill, assessment: Assessment, workload: str) -> str:
         clauses.append(("" if name == workload else f"{name}: ") + describe_interference(change))
     elif workload not in excused:
         clauses.append(_explain_no_result(kill, workload))
+    clauses += _describe_traffic(
+        kill, assessed.workload if assessed else workload, workload, clauses
+    )
     clauses += describe_excused(kill, excused, workload)
     # The other excused workloads have their figures in their own results.
     clauses += _unblamed_harm(kill, assessment, workload, skipped=excused.keys() - {workload})
     clauses += _describe_caveats(kill, assessment)
     return " ".join(map(as_sentence, clauses))
+
+
+def _describe_traffic(kill: Kill, name: str, headline: str, clauses: Sequence[str]) -> list[str]:
+    """Say what a gateway or mesh counted of the workload ``name``, unless ``clauses`` do."""
+    counted = kill.shown.traffic.get(name)
+    reading = judge_traffic(counted) if counted else None
+    # A source without any figures could not be read.
+    if not (counted and reading and (reading.counts.before.total or reading.counts.after.total)):
+        return []
+    # Errors that fail or doubt a kill are in its checks' figures, unless those were left out.
+    if any(count_errors(reading.counts) in clause for clause in clauses):
+        return []
+    return [describe_counts(reading, counted, None if name == headline else name)]
 
 
 def _unblamed_harm(

@@ -20,7 +20,7 @@ from chaosd.evidence.cascades import list_unexplained
 from chaosd.evidence.coverage import OPEN_CONNECTIONS
 from chaosd.evidence.fixes.fix_list import Fix, fixes_after
 from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.traffic_findings import describe_other_kill
+from chaosd.evidence.traffic_findings import describe_other_kill, has_unexplained_errors
 from chaosd.evidence.weakness_table import (
     ALL_PODS_ON_NODE,
     IGNORES_SIGTERM,
@@ -169,7 +169,7 @@ def _step_after_obstacle(kill: Kill) -> str | None:
 
 def _is_doubted(fix: Fix, assessment: Assessment) -> bool:
     """Whether a fix is for errors in real traffic that a retest has yet to confirm."""
-    return assessment.outcome is Outcome.UNMEASURED and facts_of_weakness(fix.code).needs_repeat
+    return assessment.workloads[fix.workload].may_be_chance(fix.code)
 
 
 def _needs_test_alone(assessment: Assessment) -> bool:
@@ -235,7 +235,8 @@ def _has_warning(kill: Kill) -> bool:
     """Whether another line of the result names a problem, so that this one mustn't reassure."""
     drain = kill.shown.partial_drain
     has_forecast = drain and any(describe_full_drain(drain))
-    return bool(has_forecast or list_unexplained(kill.shown) or kill.shown.hung)
+    has_harm = list_unexplained(kill.shown) or has_unexplained_errors(kill.shown)
+    return bool(has_forecast or has_harm or kill.shown.hung)
 
 
 def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], workload: str) -> str:

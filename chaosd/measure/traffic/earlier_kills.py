@@ -2,8 +2,8 @@
 
 They matter in two ways. The errors after a kill are compared with a *baseline*, the traffic before
 it, which must leave out the times of earlier kills. And errors can have other causes, so they fail
-a kill only if the last such kill had them too. The functions are pure. The counting of real traffic
-calls them with records from chaosd's ledger and history.
+a kill only if the last such kill that could be judged had them too. The functions are pure. The
+counting of real traffic calls them with records from chaosd's ledger and history.
 """
 
 from collections.abc import Iterable, Sequence
@@ -11,7 +11,6 @@ from datetime import timedelta
 
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.outcome import EVIDENCE_SPAN
-from chaosd.evidence.weakness_table import FAILS, KEEPS_FAILING
 from chaosd.history.records import Kill
 from chaosd.history.revision import has_same_setup
 from chaosd.ledger.ledger import Intent
@@ -48,22 +47,23 @@ def find_earlier_harm(
 ) -> Counted | None:
     """Return the real traffic of the last kill like this one, if it showed harm that still counts.
 
+    Kills whose traffic couldn't be judged are skipped, or noise would hide a fault for ever.
     ``withdrawals`` are the times at which a person ran ``chaosd forgive`` for the workload, in Unix
     seconds.
     """
     test = _identify_test(kill)
     alike = [other for other in others if _identify_test(other) == test and _was_over(other, kill)]
-    last = max(alike, key=lambda other: other.at, default=None)
-    if last is None or kill.at - last.at > EVIDENCE_SPAN:
-        return None
-    is_forgiven = last.at.timestamp() < max(withdrawals, default=0)
-    # The setup is the workload's settings that affect recovery. A change there may be the fix.
-    if is_forgiven or not has_same_setup(last.revision, kill.revision):
-        return None
-    # Unlike the bare counts, the assessment leaves out harm that somebody else's change, such as a
-    # rollout, may have caused.
-    if any(weakness.code in (FAILS, KEEPS_FAILING) for _, weakness in assess(last).weaknesses):
-        return last.shown.traffic.get(last.workload)
+    for earlier in sorted(alike, key=lambda other: other.at, reverse=True):
+        is_expired = kill.at - earlier.at > EVIDENCE_SPAN
+        is_forgiven = earlier.at.timestamp() < max(withdrawals, default=0)
+        # The setup is the workload's settings that affect recovery. A change there may be the fix.
+        if is_expired or is_forgiven or not has_same_setup(earlier.revision, kill.revision):
+            return None
+        # Unlike the bare counts, the assessment leaves out harm that somebody else's change, such
+        # as a rollout, may have caused.
+        assessed = assess(earlier).workloads.get(earlier.workload)
+        if assessed and assessed.has_real_harm is not None:
+            return earlier.shown.traffic.get(earlier.workload) if assessed.has_real_harm else None
     return None
 
 

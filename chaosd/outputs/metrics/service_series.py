@@ -12,6 +12,7 @@ from chaosd.evidence.fleet.causes import Cause, group_by_cause
 from chaosd.evidence.fleet.failure_kind_status import Column
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.obstacles import PHRASES
+from chaosd.evidence.fleet.progress import ToFix
 from chaosd.evidence.fleet.report import COMMON_FAILURES
 from chaosd.outputs.metrics.declared import Declared
 from chaosd.outputs.metrics.rows import MAX_ROWS, WORKLOAD, Series, Table, as_label, owned_labels
@@ -65,15 +66,17 @@ def _service_labels(service: Judgement, causes: Sequence[Cause]) -> dict[str, st
 
 def _list_reasons(service: Judgement, causes: Sequence[Cause]) -> Iterator[str]:
     yield from (cause.title for cause in causes)
-    yield from dict.fromkeys(
-        name_problem(each.code, each.action)
-        + (" (forgiven)" if each.is_withdrawn else " (before a change)")
-        for each in service.to_retest
-    )
+    yield from dict.fromkeys(map(_describe_retest, service.to_retest))
     if service.unjudged:
         yield f"A service {PHRASES[service.unjudged]}"
     if service.spared:
         yield f"A service {PHRASES[service.spared]}"
+
+
+def _describe_retest(cause: ToFix) -> str:
+    """Name a problem that awaits a retest, and say why it does."""
+    why = "may be chance" if cause.may_be_chance else "before a change"
+    return f"{name_problem(cause.code, cause.action)} ({'forgiven' if cause.is_withdrawn else why})"
 
 
 def _describe_result(service: Judgement, column: Column) -> str:

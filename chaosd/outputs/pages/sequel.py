@@ -52,6 +52,8 @@ def _find_news(fix: Fix, story: Story, progress: Progress) -> FixNews | None:
     if standing is Standing.ABSENT:  # it is a failure that no weakness explains
         standing = progress.standing_of_failure(kill.kind_for(fix.workload), kill.dependency)
     problem = f"“{name_problem(fix.code)}” in {fix.workload}"
+    if standing is Standing.MAY_BE_CHANCE:
+        return FixNews(f"{problem} may be chance. A retest will show whether it needs a fix.")
     if standing is Standing.UNCONFIRMED:
         return FixNews(
             f"The setup has changed since. A retest will show whether that fixed {problem}."

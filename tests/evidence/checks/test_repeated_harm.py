@@ -9,10 +9,11 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.completeness import is_complete
-from chaosd.evidence.fleet.progress import Progress, Standing
+from chaosd.evidence.fleet.progress import Progress, ServiceStatus, Standing
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult
 from chaosd.evidence.selection.past_kills import PastKills, summarize_kills
+from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.selection.queue import RetestReason, Turns
 from chaosd.evidence.weakness_table import FAILS
 from chaosd.evidence.wording.conclusion import conclude
@@ -29,6 +30,7 @@ from tests.evidence.outputs import (
     FAILED,
     UNMEASURED,
     gauge_labels,
+    later,
     ledger_of,
     outputs,
     record_of,
@@ -36,6 +38,7 @@ from tests.evidence.outputs import (
 )
 from tests.support.intents import WEB
 from tests.support.scenes.scene import policy
+from tests.support.tables import named_rows
 from tests.support.traffic import counted
 
 SETUP, NEW_SETUP = Revision("1", "a", "a"), Revision("2", "b", "b")
@@ -111,7 +114,9 @@ ROLLOUT = {WEB: (changes.Change(changes.ChangeKind.ROLLOUT, 20.0, 21.0),)}
         ([kill_at(-1, HARM, replace(SETUP, release="0"))], True),
         ([kill_at(-2, HARM), replace(kill_at(-1, CALM), action=Action.CRASH)], True),
         ([kill_at(-2, HARM), kill_at(-1, CALM)], False),
-        ([kill_at(-2, HARM), kill_at(-1, Counted())], False),
+        ([kill_at(-3, HARM), kill_at(-2, CALM), kill_at(-1, Counted())], False),
+        ([kill_at(-2, HARM), kill_at(-1, Counted(), NEW_SETUP)], False),
+        ([kill_at(-2, HARM), kill_at(-1, HARM, changes=ROLLOUT)], True),
         ([kill_at(-1, HARM, NEW_SETUP)], False),
         ([replace(kill_at(-1, HARM), action=Action.CRASH)], False),
         ([kill_at(-1, HARM, changes=ROLLOUT)], False),
@@ -132,11 +137,107 @@ def test_forgiving_ends_the_row() -> None:
     assert not find_earlier_harm(kill, [kill_at(-1, HARM)], [int(kill.at.timestamp()) - 60])
 
 
-def test_one_harmful_kill_earns_one_retest() -> None:
-    def find_retest(*kills: Kill) -> RetestReason | None:
-        past = PastKills(summarize_kills(kills))
-        return Turns(policy(), past, kills[-1].at, {}).possible_fix(WEB, SETUP)
+def find_retest(*kills: Kill) -> RetestReason | None:
+    past = PastKills(summarize_kills(kills))
+    return Turns(policy(), past, kills[-1].at, {}).possible_fix(WEB, SETUP)
 
+
+def find_status(*kills: Kill) -> ServiceStatus:
+    return Progress.of_kills(WEB, kills, kills[-1].at, SETUP).status
+
+
+def has_earned_crash(*kills: Kill) -> bool:
+    crash = policy(action=Action.CRASH, after=("evict",))
+    past = [*summarize_kills(kills)]
+    return not unearned_reasons(crash, past, kills[-1].revision, kills[-1].at, is_asked=True)
+
+
+BURST = SourceCounts("Traefik", Requests(6000, 80), Requests(2400, 90), bursts=(75, 75))
+NOISY = replace(HARM, sources=(BURST,))
+
+
+@named_rows(
+    ("unjudged",),
+    {
+        "a burst in the baseline": (NOISY,),
+        "no baseline": (replace(HARM, sources=(replace(HARM.sources[0], baseline=60),)),),
+        "no counter": (Counted(),),
+        "a failed query": (Counted((SourceCounts("Prometheus", why="no answer"),)),),
+        "counts that never came": (Counted(due=330),),
+        "another kill": (replace(HARM, has_other_kill=True),),
+        "few requests": (QUIET,),
+    },
+)
+def test_a_kill_that_could_not_be_judged_neither_confirms_harm_nor_clears_it(
+    unjudged: Counted,
+) -> None:
+    kills = kill_at(0, HARM), kill_at(1, unjudged)
+    assert find_earlier_harm(kill_at(2, HARM), kills, ()) == HARM
+    assert find_earlier_harm(kill_at(2, HARM), kills[1:], ()) is None
+    assert find_status(*kills) is ServiceStatus.CHANGED
+    assert find_retest(*kills) is RetestReason.NONE
+    assert not has_earned_crash(*kills)
+
+
+def test_a_calm_retest_clears_harm_that_was_seen_once() -> None:
+    kills = kill_at(0, HARM), kill_at(1, NOISY), kill_at(2, CALM)
+    assert find_status(*kills) is find_status(kills[-1])
+    assert find_retest(*kills) is None
+    assert has_earned_crash(*kills)
+
+
+def test_a_new_setup_earns_a_crash_without_counts() -> None:
+    assert has_earned_crash(kill_at(0, HARM), kill_at(1, Counted(), NEW_SETUP))
+
+
+def test_a_workload_that_is_always_noisy_gives_up_the_front_of_the_queue() -> None:
+    kills = [kill_at(0, HARM), *(kill_at(hour, NOISY) for hour in (1, 2, 3))]
+    assert find_retest(*kills[:-1]) is RetestReason.NONE
+    assert find_retest(*kills) is None
+
+
+def test_only_repeated_harm_needs_a_fix() -> None:
+    first, second = kill_at(0, HARM), kill_at(1, REPEATED)
+    once = Progress.of_kills(WEB, [first], first.at, SETUP)
+    assert (once.status, once.to_fix, [*once.weaknesses("UTC")]) == (ServiceStatus.CHANGED, (), [])
+    assert [(cause.code, cause.may_be_chance) for cause in once.to_retest] == [(FAILS, True)]
+    assert find_status(first, second) is ServiceStatus.NEEDS_FIX
+    # The failure has had no fix, so new errors are no longer in doubt.
+    kills = [first, second, kill_at(2, CALM), kill_at(3, HARM)]
+    again = Progress.of_kills(WEB, kills, kills[-1].at, SETUP)
+    assert ([cause.code for cause in again.to_fix], again.to_retest) == ([FAILS], ())
+
+
+@pytest.mark.parametrize("traffic", [[HARM], [HARM, REPEATED]])
+def test_forgiven_harm_is_cleared_by_any_pass(traffic: list[Counted]) -> None:
+    kills = [kill_at(hour, counts) for hour, counts in enumerate([*traffic, QUIET])]
+    forgiven_at = int(kills[-1].at.timestamp()) - 60
+    progress = Progress.of_kills(WEB, kills, kills[-1].at, SETUP, [forgiven_at])
+    assert progress.status is find_status(kills[-1])
+
+
+def test_the_message_about_one_harmful_kill_asks_for_no_fix() -> None:
+    intent = with_traffic(HARM)
+    messages = pending_notifications(Situation(later(intent), ledger_of(intent)), SentLog())
+    (message,) = (message for message in messages if message.note)
+    assert message.note == "awaits a retest"
+    assert "Suggested fix" not in message.text
+
+
+@pytest.mark.parametrize(
+    ("traffic", "sentence"),
+    [
+        (CALM, "Your gateway counted 2,400 requests, with no more errors than usual."),
+        (counted(2), "Your gateway counted 2 errors in 2,400 requests"),
+    ],
+)
+def test_outputs_say_the_counts_of_a_pass(traffic: Counted, sentence: str) -> None:
+    texts = texts_of(with_traffic(traffic))
+    for output in ("pipeline", "event", "page", "message", "history"):
+        assert sentence in " ".join(texts[output].split())
+
+
+def test_one_harmful_kill_earns_one_retest() -> None:
     assert find_retest(kill_at(0, HARM)) is RetestReason.NONE
     assert find_retest(kill_at(0, HARM), kill_at(1, REPEATED)) is None
     assert find_retest(kill_at(0, HARM), kill_at(1, CALM), kill_at(2, HARM)) is None

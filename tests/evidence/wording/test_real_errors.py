@@ -9,7 +9,7 @@ from chaosd.evidence.wording.next_step import describe_step_briefly
 from chaosd.history.answer import Question
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Served, Shown
-from chaosd.ledger.traffic import Counted
+from chaosd.ledger.traffic import Counted, Requests
 from chaosd.outputs.pages.page import text
 from tests.evidence.findings import drops, fleet_of, showed
 from tests.evidence.kills import KEPT, NOW, WEB, kill
@@ -74,4 +74,46 @@ def test_the_report_says_if_errors_come_from_only_one_test(traffic, is_doubted):
     alone = print_report(evict(traffic))
     assert ("none before. That is from only one test, so it may be chance." in alone) is is_doubted
     fleet = print_report(evict(traffic), evict(traffic, f"{WEB}-2"))
-    assert ("That may be chance: no retest has confirmed it yet." in fleet) is is_doubted
+    assert ("2 await a retest" in fleet) is is_doubted
+    assert ("WHAT TO FIX" in alone) is not is_doubted
+    assert ("may be chance, so it awaits a retest" in alone) is is_doubted
+
+
+def with_counts(**counts) -> Counted:
+    return replace(HARM, sources=(replace(counted(0).sources[0], **counts),))
+
+
+@named_rows(
+    ("traffic", "sentence"),
+    {
+        "calm": (counted(0), "gateway counted 2,400 requests, with no more errors than usual."),
+        "a mesh": (with_counts(who="callers"), "Your mesh counted 2,400 requests, with no more"),
+        "the usual errors": (
+            with_counts(before=Requests(6000, 10), after=Requests(2400, 4)),
+            "2,400 requests, with no more errors than usual (4).",
+        ),
+        "allowed errors": (counted(30, unavoidable=10), "errors than this kill may cost (30)."),
+        "one error": (counted(1), "1 error in 2,400 requests, and chaosd can't tell whether"),
+        "few requests": (
+            with_counts(before=Requests(60), after=Requests(10)),
+            "no errors in 10 requests, but its traffic is too low or too noisy to rule out harm.",
+        ),
+        "a gap": (with_counts(has_gap=True), "no errors in 2,400 requests, but its errors are"),
+        "no baseline": (with_counts(baseline=60), "no errors in 2,400 requests, but there are"),
+        "harm": (HARM, "Traefik counted 90 errors in 2,400 requests from real users."),
+        "repeated harm": (REPEATED, "Traefik counted 90 errors in 2,400 requests from real users."),
+    },
+)
+def test_a_result_says_the_counts_once(traffic, sentence):
+    cost = tell(evict(traffic)).cost
+    assert sentence in cost
+    assert cost.count(" counted ") == 1
+
+
+def test_a_result_without_counts_has_none():
+    assert "counted" not in tell(evict(Counted())).cost
+
+
+def test_a_few_errors_keep_a_result_from_reassuring():
+    assert "nothing to fix" in tell(evict(counted(0))).next_step
+    assert "nothing to fix" not in tell(evict(counted(2))).next_step

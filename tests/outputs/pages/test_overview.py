@@ -125,8 +125,9 @@ def test_many_causes_fit_a_screen_and_the_rest_can_be_listed():
     kills = (each for chart in "abcd" for each in of_chart(chart, 75, *weaknesses))
     evidence = fleet_of(*map(upgrade_kill, kills))  # as read: two codes need their real errors
     assert len(report(evidence).splitlines()) <= 30  # the other lines need room too
-    assert f"And {len(WEAKNESSES) - 5} more causes: chaosd report --verbose" in report(evidence)
-    assert report(evidence, with_names=True).count(": chaosd report shop/") == len(WEAKNESSES)
+    causes = sum(not facts.needs_repeat for facts in WEAKNESSES.values())  # others await a retest
+    assert f"And {causes - 5} more causes: chaosd report --verbose" in report(evidence)
+    assert report(evidence, with_names=True).count(": chaosd report shop/") == causes
 
 
 def test_a_cause_links_to_its_workloads_within_the_selection():
