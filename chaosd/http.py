@@ -174,10 +174,16 @@ def enforce_deadlines(pool: urllib3.PoolManager) -> urllib3.PoolManager:
 
 
 class Client:
-    """An HTTP client that keeps connections alive and uses no proxy. Thread-safe."""
+    """An HTTP client that keeps connections alive and uses no proxy. Thread-safe.
 
-    def __init__(self, cleartext_to: IsPrivate = is_private) -> None:
+    With a ``deadline``, all its requests share that one, in place of their own.
+    """
+
+    def __init__(
+        self, cleartext_to: IsPrivate = is_private, deadline: Deadline | None = None
+    ) -> None:
         self._cleartext_to = cleartext_to
+        self._deadline = deadline
         self._lock = Lock()
         # urllib3 closes a pool's connections when the pool is garbage collected.
         self._pool = lru_cache(_MAX_POOLS)(_new_pool)
@@ -200,6 +206,7 @@ class Client:
         body, which may then have any size. ``extra`` has more headers. With ``authorization``, or
         if it ``has_secret`` elsewhere, a request goes over ``http`` only to a private address.
         """
+        deadline = self._deadline or deadline
         origin = url_origin(url)
         headers = {"Accept": "application/json", "User-Agent": "chaosd", **(extra or {})}
         if body is not None:

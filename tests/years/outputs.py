@@ -44,6 +44,7 @@ from chaosd.risks.status_recorder import StatusRecorder
 from tests.real.kubeconfig import write_kubeconfig
 from tests.support.daemon import Daemon
 from tests.support.inprocess import InProcessTransport
+from tests.support.offline import OfflineClient
 from tests.support.scripted import NO_RETRIES
 from tests.years.world import World
 
@@ -136,7 +137,9 @@ class _Session(Session):
             clock=ServerClock(world.now, world.boot),
             environ={},
             retry=NO_RETRIES,
-            outside=ExternalClients(transport=InProcessTransport(world.api)),
+            outside=ExternalClients(
+                transport=InProcessTransport(world.api), new_prometheus_client=OfflineClient
+            ),
         )
 
 

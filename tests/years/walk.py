@@ -20,6 +20,7 @@ from tests.support import scenarios
 from tests.support.daemon import connected
 from tests.support.etcd import EtcdOfPods
 from tests.support.inprocess import InProcessTransport
+from tests.support.offline import OfflineClient
 from tests.support.witnesses import SimulatedNetwork
 from tests.years.victims import HELPERS, KINDS, Machines, Members, fill
 from tests.years.world import Call, Wire, World, going, serves, tainted
@@ -98,7 +99,12 @@ class Walk(World):
         """The cloud, etcd and witnesses."""
         members: Any = Members(self.etcd, wire.carry)
         witnesses = SimulatedNetwork(self.cluster, self.time.advance)
-        return ExternalClients(self.cloud.by(wire.carry), members, witnesses=witnesses)
+        return ExternalClients(
+            self.cloud.by(wire.carry),
+            members,
+            witnesses=witnesses,
+            new_prometheus_client=OfflineClient,
+        )
 
     def fault(self, call: Call) -> tuple[str, float]:
         """One request goes wrong."""

@@ -26,6 +26,7 @@ from tests.support import scenarios
 from tests.support.daemon import Daemon, Died, connected
 from tests.support.etcd import EtcdOfPods
 from tests.support.inprocess import InProcessTransport
+from tests.support.offline import OfflineClient
 from tests.support.witnesses import SimulatedNetwork
 from tests.years.checks import SCHEDULES, Kill, Rules, complaint, wished
 from tests.years.history import HistoryCheck
@@ -131,7 +132,9 @@ class Year(World):
         """The etcd cluster, and witnesses."""
         members: Any = Members(self.etcd, wire.carry)
         witnesses = SimulatedNetwork(self.cluster, self.time.advance)
-        return ExternalClients(gateway=members, witnesses=witnesses)
+        return ExternalClients(
+            gateway=members, witnesses=witnesses, new_prometheus_client=OfflineClient
+        )
 
     def fault(self, call: Call) -> tuple[str, float]:
         """Strikes go wrong most often, what is asked all the time hardly ever."""

@@ -10,6 +10,7 @@ import pytest
 
 from chaosd.config.model import TargetKind
 from chaosd.daemon.explain import Explanation, PolicyExplained
+from chaosd.daemon.explain_traffic import TrafficExplained
 from chaosd.kill.state import Survey
 from chaosd.ledger.ledger import Result
 from chaosd.outputs.pages.banner import headline, tone
@@ -217,6 +218,22 @@ def test_an_etcd_cluster_is_explained() -> None:
     ).words
     for item in ("No leader is known.", "<timeout>", "NOSPACE", "No member may be killed now"):
         assert item in words
+
+
+def test_a_workload_is_explained_with_its_counter() -> None:
+    traffic = TrafficExplained("Prometheus warns: <b>partial</b>")
+    words = shown(
+        "why.html",
+        NOW,
+        target="shop/web",
+        at="",
+        history_lines=(),
+        asked={},
+        kills=(),
+        trouble="",
+        explanation=Explanation("shop/Deployment/web", (), real_traffic=traffic),
+    ).words
+    assert f"Real traffic: {traffic.summary}" in words
 
 
 def test_a_member_of_an_etcd_cluster_is_marked() -> None:
