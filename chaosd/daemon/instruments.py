@@ -13,6 +13,7 @@ from chaosd.measure.callers.watch import CallerWatch
 from chaosd.measure.kubernetes_api.meter import ApiMeter
 from chaosd.measure.sampler import KillMeter
 from chaosd.measure.traffic.bystander_errors import BystanderTraffic
+from chaosd.measure.traffic.victim_errors import RealTraffic
 from chaosd.risks.cluster import name_owner
 
 
@@ -38,4 +39,11 @@ def install_instruments(
     aftermath = Aftermath(context, reads, run_in_background, traffic)
     instruments.bystanders = aftermath
     instruments.callers = CallerWatch(context, api, run_in_background, name_owner, own_pod)
-    return aftermath.step
+    real_traffic = RealTraffic(context, api, run_in_background)
+
+    def measure_aftermath() -> datetime:
+        if context.leading and not context.clock.doubt():
+            real_traffic.count_due()
+        return aftermath.step()
+
+    return measure_aftermath

@@ -19,6 +19,8 @@ MAX_SOURCES = 10
 """Of how many gateways and meshes the record of one workload has counts."""
 MAX_SUSPECTS = 50
 """How many other workloads are kept as possible causes of a workload's errors."""
+MAX_PORTS = 20
+"""How many of a Service's port names go into a query."""
 MAX_DUE = 10**8
 """More seconds after a kill may not fit into a date."""
 
@@ -96,6 +98,18 @@ class RealErrors(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether they may all belong to the outage that a store's witness saw."""
 
 
+class AwaitedService(Struct, frozen=True, omit_defaults=True):
+    """A Service whose requests are yet to be counted, with all that any leader needs for that."""
+
+    name: str
+    hit: float
+    """How many seconds after the kill's reservation its first pod was hit."""
+    sampled: float
+    """For how many seconds after that chaosd's own test requests went on."""
+    ports: tuple[str, ...] = ()
+    """The names of its ports."""
+
+
 class Counted(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The real traffic of one workload in one kill."""
 
@@ -120,4 +134,7 @@ class Counted(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether real traffic showed harm in the last kill of this kind and setup. That kill's record
     expires sooner, so this one keeps the answer. Only a kill with harm of its own asks."""
     due: Annotated[int, Meta(ge=0, le=MAX_DUE)] | None = None
-    """By how many seconds after the kill the counts will be stored; None once they are."""
+    """By how many seconds after the kill the counts will be stored; None once they are. If they
+    never come, this stays, and ``sources`` has the reason if a query failed."""
+    awaited: AwaitedService | None = None
+    """What to count while ``due`` is set."""

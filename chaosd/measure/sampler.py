@@ -44,7 +44,7 @@ from chaosd.measure.service.baseline import longest_baseline
 from chaosd.measure.service.service_sampler import ServiceSampler
 from chaosd.measure.shutdown.in_flight_samples import longest_wait
 from chaosd.measure.shutdown.stop_and_start_samples import POD_TIMEOUT
-from chaosd.measure.traffic.victim_errors import HitService, Process, RealTraffic
+from chaosd.measure.traffic.victim_errors import HitService, Process, with_due_counts
 
 _MAX_MEASUREMENTS = 20
 """How many kills are measured at a time."""
@@ -160,7 +160,6 @@ class KillMeter:
         self._own_pod = own_pod
         self._api = api
         self._start = start
-        self._traffic = RealTraffic(process, api, start)
         # The samplers that also check a front door, by the UID of their victim.
         self._doors: WeakValueDictionary[str, FrontDoorSampler] = WeakValueDictionary()
 
@@ -251,7 +250,9 @@ class KillMeter:
                 watch.catch_up(intent)
                 shown = replace(shown, changes=self._find_changes(watch, intent))
                 shown = replace(shown, ignored=plan.ignored)
-                self._traffic.store_and_count(intent, shown, list(sampler.hit_services(intent)))
+                services = list(sampler.hit_services(intent))
+                shown = with_due_counts(self._process, self._api.clock, intent, shown, services)
+                self._process.showed(intent.id, shown)
                 self._follow_changes(watch)
             elif intent is not None and plan.victim.kind == NODE and not intent.placebo:
                 # The drain took no pod from a sampled workload. Record that as the reason.

@@ -46,6 +46,8 @@ class Result(Struct, frozen=True):
 
     series: tuple[Series, ...]
     warnings: tuple[str, ...] = ()
+    at: float = 0.0
+    """The Unix time that the server gave the series; 0 without any."""
 
 
 class Curve(Struct, frozen=True):
@@ -119,7 +121,7 @@ def query(
         raise Unanswered(f"{_name(server)}: it answers 200, not with a vector or scalar")
     samples = data.result if isinstance(data, _Vector) else [_Sample(data.result)]
     series = (Series(answer.redact(each.metric), _parse_number(each.value[1])) for each in samples)
-    return Result(tuple(series), answer.warnings)
+    return Result(tuple(series), answer.warnings, samples[0].value[0] if samples else 0.0)
 
 
 def query_over_time(

@@ -4,7 +4,7 @@ import random
 import re
 import time
 from collections.abc import Iterator
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +19,7 @@ from chaosd.ledger.shown import Shown
 from chaosd.ledger.traffic import AFTER, Counted, Requests, SourceCounts
 from chaosd.measure.sampler import KillMeter
 from chaosd.measure.traffic.sources import SOURCES
+from chaosd.measure.traffic.victim_errors import RealTraffic
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.server import AcceleratedClock
 from tests.daemon.bell import PATIENCE
@@ -53,11 +54,15 @@ SERIES = {
         'envoy_cluster_upstream_rq_xx{envoy_cluster_name="shop_SERVICE_80",'
         'envoy_response_code_class="FIRST"}'
     ),
+    "kgateway": (
+        'envoy_cluster_upstream_rq_xx{envoy_cluster_name="kube_shop_SERVICE_80",'
+        'envoy_response_code_class="FIRST"}'
+    ),
 }
 """Requests as each counts them, with the labels that are found in the wild."""
 SERIES |= {
     f"{name} behind a Collector": SERIES[name].replace("{", "_total{")
-    for name in ("ingress-nginx", "Envoy Gateway", "Contour")
+    for name in ("ingress-nginx", "Envoy Gateway", "Contour", "kgateway")
 }
 
 
@@ -147,11 +152,17 @@ def test_a_kill_records_the_errors_that_users_saw(server: Server, tmp_path: Path
     speed = 4  # much faster, and a busy machine misses the limits of the lease and the last check
     clock = AcceleratedClock(datetime.now(UTC), speed)
     site = Site(tmp_path, text, fill=served, now=clock.now, speed=speed)
-    with site, Inside(site, clock, "one") as daemon:
-        context = daemon.context
-        context.instruments.kill_meter = KillMeter(
-            context, daemon.connection.api, run_in_background
-        )
+    counters: list[RealTraffic] = []
+
+    def count_due() -> datetime:
+        for counter in counters:
+            counter.count_due()
+        return clock.now() + timedelta(seconds=3)
+
+    with site, Inside(site, clock, "one", watchers={"aftermath": count_due}) as daemon:
+        context, api = daemon.context, daemon.connection.api
+        context.instruments.kill_meter = KillMeter(context, api, run_in_background)
+        counters.append(RealTraffic(context, api, run_in_background))
 
         def count_errors() -> float:
             kills = context.current.ledger.all_intents() if context.current else ()

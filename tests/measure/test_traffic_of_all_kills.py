@@ -4,6 +4,7 @@ import time
 from collections.abc import Callable, Iterator
 from datetime import timedelta
 from typing import Any
+from urllib.request import urlopen
 
 import pytest
 from msgspec.structs import replace
@@ -27,7 +28,7 @@ from chaosd.measure.aftermath.watch import Aftermath
 from chaosd.measure.traffic.allowance import unavoidable_seconds
 from chaosd.measure.traffic.bystander_errors import MAX_SERVICES, BystanderTraffic
 from chaosd.measure.traffic.other_kills import is_mixed_with_another_kill
-from chaosd.measure.traffic.victim_errors import HitService, RealTraffic
+from chaosd.measure.traffic.victim_errors import HitService, RealTraffic, with_due_counts
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings
 from tests.evidence.kills import KEPT
@@ -40,7 +41,7 @@ from tests.support.scenes.helper_side import HELPER, HELPERS
 from tests.support.scenes.scene import Scene, configured, only, policy
 from tests.support.traffic import ask, counted
 from tests.tools.monitoring.prometheus import Prometheus
-from tests.victims.etcd.stub import Stub, http
+from tests.victims.etcd.stub import Request, Stub, http
 
 pytestmark = pytest.mark.slow
 
@@ -108,6 +109,8 @@ def scrapes(killed: float) -> Iterator[str]:
                     series = name.replace("CODE", str(code)).replace("CLASS", str(code // 100))
                     yield f"{series} {int(total)} {killed + second:.0f}"
                 total += rates(second)[index]
+    for second in range(-1200, _SCRAPED_UNTIL, 15):
+        yield f'up{{job="gateway"}} 1 {killed + second:.0f}'
     # A second gateway that sees no errors must not clear what the first one leaves in doubt.
     labels = 'namespace="shop",service="falling",status="200"'
     for second in range(-1200, _SCRAPED_UNTIL, 15):
@@ -191,7 +194,11 @@ class Shop:
         self._catch_up(130)
         keys = (WorkloadKey("shop", "Deployment", name) for name in names)
         services = [HitService(key, key.name, self.since, pods=2) for key in keys]
-        self.traffic.store_and_count(only(self.scene), Shown(), services)
+        self.await_counts(only(self.scene), services)
+
+    def await_counts(self, intent: Intent, services: list[HitService]) -> None:
+        context, clock = self.process.context, self.process.connection.api.clock
+        context.showed(intent.id, with_due_counts(context, clock, intent, Shown(), services))
 
     def _catch_up(self, but: float = 0) -> None:
         passed = self.process.connection.api.clock.boot() - self.since
@@ -207,9 +214,14 @@ class Shop:
         self._catch_up()  # on a busy machine, the first one can take longer than a scrape
         self.run_queries()
 
+    def forget_waiting(self) -> None:
+        """Drop the threads that have been started, as a restart does."""
+        self._waiting.clear()
+
     def run_queries(self) -> None:
-        for count in self._waiting:
-            count()
+        self.traffic.count_due()
+        while self._waiting:
+            self._waiting.pop(0)()
 
 
 def test_a_caller_that_fails_while_it_stays_ready_is_named(server: Server, killed: float) -> None:
@@ -458,6 +470,30 @@ def test_envoy_gateway_counts_only_the_rules_that_lead_to_the_service(
     assert level_of(read_traffic(shop, only(shop.scene).id)) is level
 
 
+def test_envoy_gateway_counts_a_route_of_any_name(server: Server, killed: float) -> None:
+    shop = Shop(server, killed, "cart")
+    rules = [{"backendRefs": [{"name": name}]} for name in ("api", "cart")]
+    install(shop.scene.cluster, route("shop/routed") | {"spec": {"rules": rules}})
+    shop.hit("cart")
+    assert level_of(read_traffic(shop, only(shop.scene).id)) is Level.HARM
+
+
+def test_a_prometheus_that_lost_its_data_gets_time_to_find_the_counters() -> None:
+    def answer(request: Request) -> bytes:
+        is_up = "count%28up%29" in request.path and float(request.path.split("time=")[-1]) > 990
+        value = [{"metric": {}, "value": [1000, "1000"]}]
+        result = value if is_up or "vector" in request.path else []
+        return http({"status": "success", "data": {"resultType": "vector", "result": result}})
+
+    with Stub(answer) as stub:
+        shop = Shop(Server(url=stub.url, alerts="none"), time.time() - AFTER)
+        shop.hit("quiet")
+        assert shop.count().traffic_due
+        shop.scene.run(125)
+        shop.run_queries()
+    assert only(shop.scene).shown.traffic == {"shop/Deployment/quiet": Counted()}
+
+
 @pytest.mark.parametrize("name", ["brief", "uncounted"])
 def test_the_result_waits_until_real_traffic_is_counted(
     server: Server, killed: float, name: str
@@ -477,7 +513,7 @@ def test_a_clock_that_was_ahead_at_the_kill_leaves_the_ledger_readable(
     intent = only(shop.scene)
     ahead = replace(intent, reserved_at=intent.reserved_at + timedelta(hours=1))
     service = HitService(WorkloadKey.parse(intent.workload), "brief", shop.since)
-    shop.traffic.store_and_count(ahead, Shown(), [service])
+    shop.await_counts(ahead, [service])
     assert only(shop.scene).shown.traffic_due
 
 
@@ -485,6 +521,7 @@ def test_counts_that_come_after_the_result_are_dropped(server: Server, killed: f
     """Or the history would contradict the exit code."""
     shop = Shop(server, killed, "brief")
     shop.hit("brief")
+    shop.traffic.count_due()
     shop.scene.run(400)
     assert is_complete(only(shop.scene), shop.process.context.clock.now())
     shop.run_queries()
@@ -498,7 +535,7 @@ def test_counts_that_come_after_the_result_are_dropped(server: Server, killed: f
         ({"status": "error"}, "chaosd could not query Prometheus"),
     ],
 )
-def test_a_failing_prometheus_clears_no_workload_and_ends_the_wait(
+def test_a_failing_prometheus_clears_no_workload_and_says_why(
     answer: dict[str, Any], why: str
 ) -> None:
     data = {"resultType": "vector", "result": [{"metric": {}, "value": [1, "5000"]}]}
@@ -506,8 +543,42 @@ def test_a_failing_prometheus_clears_no_workload_and_ends_the_wait(
         shop = Shop(Server(url=stub.url, alerts="none"), time.time() - AFTER)
         shop.hit("quiet")
         shop.count_all()
-    shown = judge_figures(record_of(only(shop.scene)))
-    assert (shown.unknown, shown.passed, shown.traffic_due) == ({FAILS: why}, {}, None)
+    shop.scene.run(400)
+    intent = only(shop.scene)
+    assert is_complete(intent, shop.process.context.clock.now())
+    assert not judge_figures(record_of(intent)).passed
+    assert why in assess_intent(intent).workloads[intent.workload].checks.result.why
+    assert f"not measured ({why})" in describe_bystanders(intent.shown.bystanders)
+
+
+@pytest.mark.parametrize("failing_query", ["time", "count_over_time", "last_over_time", "resets"])
+def test_a_failed_query_is_tried_again(server: Server, killed: float, failing_query: str) -> None:
+    failures = [http(b"no healthy upstream", 503)]
+
+    def forward(request: Request) -> bytes:
+        if failing_query in request.path and failures:
+            return failures.pop()
+        with urlopen(server.url + request.path) as response:
+            return http(response.read())
+
+    with Stub(forward) as stub:
+        shop = Shop(Server(url=stub.url, alerts="none"), killed, "brief")
+        shop.forget_waiting()
+        shop.hit("brief")
+        assert shop.count().traffic_due
+        shop.scene.run(16)
+        shop.run_queries()
+    intent = only(shop.scene)
+    assert level_of(intent.shown.traffic[intent.workload]) is Level.HARM
+
+
+def test_the_next_leader_finishes_the_count(server: Server, killed: float) -> None:
+    shop = Shop(server, killed, "brief")
+    shop.hit("brief")
+    shop.traffic.count_due()
+    shop.forget_waiting()
+    shop.traffic = RealTraffic(shop.process.context, shop.process.connection.api, lambda do: do())
+    assert level_of(read_traffic(shop, only(shop.scene).id)) is Level.HARM
 
 
 def test_real_errors_withdraw_the_pass_of_a_drained_workload(server: Server, killed: float) -> None:

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from dataclasses import replace
 from typing import Any
 
@@ -9,8 +10,12 @@ import pytest
 
 from chaosd.config.model import Prometheus as Server
 from chaosd.evidence.weakness_table import FAILS, KEEPS_FAILING
+from chaosd.http import Client
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.traffic import AFTER
+from chaosd.measure.traffic.count import Window, count_service
+from chaosd.measure.traffic.prometheus import Store
+from chaosd.measure.traffic.sources import is_traefik_name_of
 from tests.support.traffic import ask
 from tests.tools.monitoring.prometheus import Prometheus
 
@@ -65,6 +70,12 @@ TRAEFIK_NAMES = {
     "g": "shop-g-80@kubernetesingressnginx",
     "h": "shop-public-h-http@kubernetesingressnginx",
     "i--j": "shop-i-j-80@kubernetes",
+    "k": "shop-4-www.example-site-16-k-1-http-4@kubernetesingressnginx",
+    "l-2": "shop-4-l-2-3-l-2-3-80-2@kubernetesingressnginx",
+    "m": "shop_m_0_lb@kubernetescrd",
+    "n": "shop_site_2_wrr_1_shop_n_80@kubernetescrd",
+    "o": "edge_split_wrr_0_shop_o_http@kubernetescrd",
+    "p": "shop_site_failover_shop_p_80@kubernetescrd",
 }
 _HASH = "0123456789abcdef0123"
 _THEIR_ROUTE = f"httproute-other-r-gw-infra-g-ep-web-0-{_HASH}"
@@ -75,6 +86,16 @@ LOOK_ALIKES = (
     f"{_THEIR_ROUTE}-svc-other-x-{_HASH}-svc-shop-web-0",
 )
 """Services of the namespace ``other``, whose names end like those of ``shop/web``."""
+NEW_LOOK_ALIKES = (
+    "shop-4-6-web-3-web-3-80-2@kubernetesingressnginx",  # the namespace shop-4
+    "shop-4-x-8-web-3-web-3-80-2@kubernetesingressnginx",
+    "shop-4-web-3-old-web-7-80-2@kubernetesingressnginx",
+    "shop-4-web-3-web-3-80-2-canary@kubernetesingressnginx",
+    "my-shop_web_0_lb@kubernetescrd",
+    "shop_web_0_wrr_0_other_web_80@kubernetescrd",
+    "other_copy_mirror_0_shop_web_80@kubernetescrd",  # no user gets these answers
+)
+"""Names that Traefik 3.7 gives to other requests than those of ``shop/web``."""
 GATEWAY, OURS, THEIRS = ',instance="gateway",job="j"', ',cluster="ours"', ',cluster="theirs"'
 SERIES: dict[str, Curve] = {
     **linkerd("hung", burst),
@@ -97,6 +118,13 @@ SERIES: dict[str, Curve] = {
     traefik("shop-web-admin-80@kubernetes", 502): burst,
     traefik("shop-web-admin-http@kubernetes", 502): burst,
     **{traefik(f"{name}@kubernetesgateway", 502): burst for name in LOOK_ALIKES},
+    **{traefik(name, 502): burst for name in NEW_LOOK_ALIKES},
+    **{
+        f'envoy_cluster_upstream_rq_xx{total}{{envoy_cluster_name="{name}"}}': steady
+        for total in ("", "_total")
+        for name in ("httproute/shop/both/rule/0", "shop_both_80", "kube_shop_both_80")
+    },
+    nginx("unscraped", 200): lambda second: steady(second) if second < -50 else None,
     **{traefik(name, 200): steady for name in TRAEFIK_NAMES.values()},
     **{traefik(name, 502): burst for name in TRAEFIK_NAMES.values()},
     nginx("two", 200): steady,
@@ -178,6 +206,35 @@ def test_unrelated_errors_are_not_counted(server: Server, service: str) -> None:
     Nor are attempts that Traefik retried, if it counts by router too.
     """
     assert FAILS in shown(server, service).passed
+
+
+def test_gateways_that_share_a_metric_each_keep_their_counter(server: Server) -> None:
+    with closing(Client()) as client:
+        store = Store(client, server, time.time() - KILLED - AFTER)
+        names = [counter.source.name for counter in store.find_counters("shop", "both")]
+    assert names == ["Envoy Gateway", "Contour", "kgateway"] * 2
+
+
+def test_a_prometheus_that_was_down_since_before_the_kill_leaves_a_gap(server: Server) -> None:
+    window = Window(5.0)
+    with closing(Client()) as client:
+        counters = Store(client, server, time.time() - KILLED).find_counters("shop", "unscraped")
+        store = Store(client, server, time.time() - KILLED - window.end_seconds(counters))
+        (counts,) = count_service(store, counters, window)
+    assert counts.has_gap
+
+
+def test_a_prometheus_whose_data_begins_after_the_kill_leaves_a_gap(server: Server) -> None:
+    with closing(Client()) as client:
+        store = Store(client, server, time.time() - KILLED + 1100)
+        (counts,) = count_service(store, store.find_counters("shop", "shed"), Window())
+    assert counts.has_gap
+
+
+def test_the_length_of_an_ingress_tells_whose_name_it_is() -> None:
+    name = "shop-4-6-x-3-web-3-80-2@kubernetesingressnginx"
+    assert is_traefik_name_of(name, "shop", "web", [])
+    assert not is_traefik_name_of(NEW_LOOK_ALIKES[0], "shop", "web", [])
 
 
 def test_the_names_of_ports_tell_services_apart(server: Server) -> None:

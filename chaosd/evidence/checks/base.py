@@ -27,7 +27,7 @@ from msgspec.structs import replace
 
 from chaosd.evidence.coverage import Basis, BlindSpot, BlindSpotKind, Coverage
 from chaosd.evidence.weakness_table import NOT_SERVED
-from chaosd.ledger.failure_kind import FailureKind
+from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import CheckCause, Moments, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.witnessed import Witnessed
@@ -100,6 +100,11 @@ class Check(ABC):
     def basis(self) -> Basis:
         """What the result rests on, such as test requests, or only the Service's endpoints."""
         return self.coverage.basis
+
+    @property
+    def is_outage_expected(self) -> bool:
+        """Whether the kill took all pods, or happened to hit a primary that had to be replaced."""
+        return self.kind.extent is Extent.ALL or self.result.is_failover
 
     @property
     def is_measured(self) -> bool:

@@ -22,7 +22,6 @@ from chaosd.evidence.fixes.real_traffic import describe_briefly
 from chaosd.evidence.traffic_findings import describe_other_kill, find_real_errors
 from chaosd.evidence.traffic_rule import is_harm_repeated, judge_traffic
 from chaosd.evidence.weakness_table import FAILS, KEEPS_FAILING
-from chaosd.ledger.failure_kind import Extent
 from chaosd.ledger.shown import Served
 from chaosd.ledger.traffic import Counted, RealErrors
 from chaosd.ledger.witnessed import Witnessed
@@ -42,7 +41,7 @@ class RealTrafficCheck(AdditionalCheck):
         if find_real_errors(main.shown, main.workload) is None:
             return False
         # Without a witness, a kill with an expected outage has no pass to doubt.
-        return main.workload in main.shown.witnesses or not _is_outage_expected(main)
+        return main.workload in main.shown.witnesses or not main.is_outage_expected
 
     @cached_property
     def _errors(self) -> RealErrors:
@@ -101,10 +100,5 @@ class RealTrafficCheck(AdditionalCheck):
         # because that allowance already includes the outage.
         if not (self._errors.may_include_outage and main.keeps_data):
             return False
-        was_down = _is_outage_expected(main) or main.result.served is Served.NO
+        was_down = main.is_outage_expected or main.result.served is Served.NO
         return bool(was_down and witnessed and witnessed.outage)
-
-
-def _is_outage_expected(main: Check) -> bool:
-    """Whether the kill took all pods, or happened to hit a primary that had to be replaced."""
-    return main.kind.extent is Extent.ALL or main.result.is_failover

@@ -25,6 +25,7 @@ from chaosd.evidence.checks.front_door import FrontDoorCheck
 from chaosd.evidence.checks.frozen_pod_callers import CallersCheck
 from chaosd.evidence.checks.kept_connection import KeptConnectionCheck
 from chaosd.evidence.checks.kubernetes_api import KubernetesApiCheck
+from chaosd.evidence.checks.missing_counts import MissingCountsCheck
 from chaosd.evidence.checks.real_traffic import RealTrafficCheck
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.traffic_findings import doubt_drained_checks, with_traffic_findings
@@ -43,6 +44,7 @@ CHECKS: dict[CheckName, type[Check]] = {
 }
 """The class of each check that an action can name as its own."""
 ADDITIONAL_CHECKS: list[type[AdditionalCheck]] = [
+    MissingCountsCheck,  # first, because the last doubt gives the reason
     FrontDoorCheck,
     CallersCheck,
     KeptConnectionCheck,

@@ -12,7 +12,7 @@ result: :mod:`chaosd.evidence.cascades` reports a bystander that is hurt again a
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from itertools import chain, islice
 from threading import Event
 
@@ -22,7 +22,7 @@ from msgspec.structs import replace
 from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.api_client.resources import ENDPOINT_SLICES
-from chaosd.calls import CallFailed
+from chaosd.calls import CallFailed, Forbidden
 from chaosd.evidence.traffic_rule import (
     MAX_UNAVOIDABLE_SECONDS,
     Level,
@@ -33,8 +33,8 @@ from chaosd.evidence.traffic_rule import (
 from chaosd.http import Client, Deadline
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import Hurt, Shown
-from chaosd.ledger.traffic import AFTER, BEFORE
+from chaosd.ledger.shown import Bystanders, Hurt, Shown
+from chaosd.ledger.traffic import AFTER, BEFORE, MAX_PORTS
 from chaosd.measure.aftermath.bystanders import Calm, Victims, with_errors, with_owners
 from chaosd.measure.client.dial import StartThread
 from chaosd.measure.service.services import ServiceSlice
@@ -43,7 +43,14 @@ from chaosd.measure.traffic.allowance import unavoidable_seconds_of_callers
 from chaosd.measure.traffic.count import Window, count_steps, steps_between, summarize
 from chaosd.measure.traffic.namesakes import Namesakes
 from chaosd.measure.traffic.other_kills import seconds_until_next_kill
-from chaosd.measure.traffic.prometheus import STEP, InDoubtError, RequestCounter, Store
+from chaosd.measure.traffic.prometheus import (
+    STEP,
+    IncompleteError,
+    InDoubtError,
+    RequestCounter,
+    Store,
+    describe_failure,
+)
 from chaosd.measure.traffic.victim_errors import Process, find_prometheus, read_intents
 
 MAX_SERVICES = 50
@@ -52,10 +59,10 @@ _MAX_SERVICES_EACH = 5
 """How many Services of one workload are counted, so that it can't use up ``MAX_SERVICES``."""
 _MAX_SLICES = 500
 """How many EndpointSlices of one namespace are read."""
-_MAX_PORTS = 20
-"""How many of a Service's port names go into a query."""
 _MAX_SECONDS = 60.0
 """Real seconds after which no further Service is asked about."""
+_PAUSES_BEFORE_TRIES = (0.0, 1.0, 5.0)
+"""In seconds. They are short, because the history waits only two minutes for these counts."""
 
 
 class _ErrorCounter(Struct, frozen=True):
@@ -71,10 +78,7 @@ class _ErrorCounter(Struct, frozen=True):
 
     def count(self, namespace: str, service: str, port_names: Sequence[str]) -> int | None:
         """Return a Service's errors if the kill doesn't explain them, else 0; None if unknown."""
-        try:
-            counters = self.namesakes.find_counters(namespace, service, port_names)
-        except InDoubtError:
-            return None
+        counters = self.namesakes.find_counters(namespace, service, port_names)
         error_counts = []
         is_in_doubt = False
         for counter in counters:
@@ -129,18 +133,32 @@ class BystanderTraffic:
 
         def wait_and_count() -> None:
             Event().wait(clock.real(end - clock.boot()))
-            # If the counted time had already ended, ask for the figures as they were at its end.
-            seconds_ago = max(0.0, clock.real(clock.boot() - end))
-            # If Prometheus fails or warns, the record goes on saying that no requests were counted.
-            with suppress(CallFailed, InDoubtError), closing(Client()) as client:
-                self._count_and_store(intent.id, calm, Store(client, server, seconds_ago))
+            for pause in _PAUSES_BEFORE_TRIES:
+                Event().wait(clock.real(pause))
+                try:
+                    with closing(Client()) as client:
+                        Event().wait(Store(client, server).lag - clock.real(clock.boot() - end))
+                        # Ask for the figures as they were at the end of the counted time.
+                        seconds_ago = max(0.0, clock.real(clock.boot() - end))
+                        self._count_and_store(intent.id, calm, Store(client, server, seconds_ago))
+                    return
+                except CallFailed as error:
+                    why = describe_failure(error)
+            self._store_failure(intent.id, why)
 
         self._start(wait_and_count)
+
+    def _store_failure(self, intent_id: str, why: str) -> None:
+        """Add to the stored comparison of pods why some or all requests weren't counted."""
+        intent = read_intents(self._process).get(intent_id)
+        if intent and (bystanders := intent.shown.bystanders):
+            why = ", ".join(filter(None, (bystanders.why, why)))
+            self._process.showed(intent_id, Shown(bystanders=replace(bystanders, why=why)))
 
     def _count_and_store(
         self, intent_id: str, calm: Mapping[WorkloadKey, Calm], store: Store
     ) -> None:
-        """Add the errors of the calm workloads to the stored comparison of their pods."""
+        """Add the calm workloads' errors to the comparison of their pods. Raises CallFailed."""
         intents = read_intents(self._process)
         intent = intents.get(intent_id)
         if intent is None or intent.shown.bystanders is None:
@@ -157,23 +175,30 @@ class BystanderTraffic:
 
         errors: dict[WorkloadKey, int] = {}
         deadline = Deadline(_MAX_SECONDS)
-        with suppress(CallFailed):  # what was counted until then stands
+        try:
             for key, service, port_names in islice(self._find_services(calm), MAX_SERVICES):
                 if deadline.left <= 0:
                     break
                 count = counter.count(key.namespace, service, port_names)
                 if count is not None:
                     errors[key] = max(count, errors.get(key, 0))
-        if not errors:
-            return
+        finally:  # what was counted before a failure stands
+            if errors:
+                self._store_errors(intent_id, intent.shown.bystanders, calm, errors)
 
+    def _store_errors(
+        self,
+        intent_id: str,
+        bystanders: Bystanders,
+        calm: Mapping[WorkloadKey, Calm],
+        errors: Mapping[WorkloadKey, int],
+    ) -> None:
         # Requests were only read for BEFORE seconds before the kill, so no longer calm is known.
         failing = tuple(
             Hurt(str(key), calm=min(calm[key].seconds, int(BEFORE)), errors=count)
             for key, count in errors.items()
             if count
         )
-        bystanders = intent.shown.bystanders
         failing = with_owners(ClusterClient(self._api), replace(bystanders, hurt=failing)).hurt
         bystanders = with_errors(bystanders, failing, counted=len(errors))
         self._process.showed(intent_id, Shown(bystanders=bystanders))
@@ -196,15 +221,17 @@ class BystanderTraffic:
                 service_counts[key] += 1
                 if service_counts[key] <= _MAX_SERVICES_EACH:
                     ports = {port.name or "" for part in slices for port in part.ports or ()}
-                    yield key, service, sorted(ports)[:_MAX_PORTS]
+                    yield key, service, sorted(ports)[:MAX_PORTS]
 
     def _read_slices(self, namespace: str) -> Mapping[str, Collection[ServiceSlice]]:
         """Return a namespace's EndpointSlices by Service; none if they can't all be read."""
         pages = self._api.pages(ENDPOINT_SLICES, namespace, ServiceSlice, limit=100)
         try:
             slices = list(islice(chain.from_iterable(pages), _MAX_SLICES + 1))
-        except CallFailed:
+        except Forbidden:  # no later try would help, and the other namespaces can be counted
             return {}
+        except CallFailed as error:
+            raise IncompleteError("chaosd could not list EndpointSlices") from error
         # A slice that wasn't read may have the pods of another workload.
         if len(slices) > _MAX_SLICES:
             return {}

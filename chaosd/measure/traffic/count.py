@@ -79,7 +79,8 @@ def count_service(
             results.append(SourceCounts(counter.source.name, why=str(doubt)))
             continue
         counts = summarize(timeline, counter, window, seconds_after)
-        if counts.before.total or counts.after.total:
+        # After a gap, no requests doesn't mean that the Service is idle.
+        if counts.before.total or counts.after.total or counts.has_gap:
             results.append(counts)
     return tuple(results)
 
@@ -107,7 +108,6 @@ def summarize(
         lacks_unrouted=source.lacks_unrouted,
         may_be_shared=counter.sharing is Sharing.UNKNOWN,
         who=source.who,
-        why=timeline.why,
     )
     # Of a kill that must cost errors, the rule asks whether requests were failing already, and
     # whether they still failed at the end.

@@ -5,7 +5,7 @@ don't name a Service exactly there, so one team's errors could be held against a
 
 - Traefik joins a namespace, a Service and a port by hyphens, so ``shop-web-api-80`` may be
   ``shop/web-api`` or ``shop-web/api``.
-- Envoy Gateway counts by HTTPRoute, whose rules may lead to several Services.
+- Envoy Gateway counts by HTTPRoute, which may have any name, and lead to several Services.
 
 Only the cluster's objects tell, so this module reads EndpointSlices and HTTPRoutes. It narrows a
 counter to the Service's own series, or marks it as shared. Such a counter blames nobody.
@@ -20,24 +20,28 @@ from msgspec.structs import replace
 
 from chaosd.api_client.api import Api
 from chaosd.api_client.resources import ENDPOINT_SLICES, HTTP_ROUTES, Resource
-from chaosd.calls import CallFailed, NotFound
+from chaosd.calls import CallFailed, Forbidden, NotFound
 from chaosd.k8s.endpoints import EndpointPort
 from chaosd.k8s.meta import Object
+from chaosd.k8s.request_counters import Source
 from chaosd.measure.front_door.objects import HttpRoute, RouteRule
 from chaosd.measure.service.services import SERVICE_NAME_LABEL
-from chaosd.measure.traffic.prometheus import RequestCounter, Sharing, Store
+from chaosd.measure.traffic.prometheus import IncompleteError, RequestCounter, Sharing, Store
 from chaosd.measure.traffic.sources import (
     ENVOY_GATEWAY,
     TRAEFIK,
     is_traefik_name_of,
     list_traefik_namespaces,
-    selector_of_rules,
+    selectors_for,
+    selectors_of_rules,
 )
 
 _MAX_OBJECTS = 2000
 """How many objects of one kind are read in one namespace. With more, a namesake may be missed."""
 _MAX_NAMES = 20
 """How many of Traefik's names for one Service are checked. With more, a namesake may be missed."""
+_MAX_ROUTES = 100
+"""How many HTTPRoutes of one Service are counted."""
 
 
 class _Slice(Object, frozen=True):
@@ -68,19 +72,29 @@ class Namesakes:
     ) -> list[RequestCounter]:
         """Return the counters of a Service's requests, each with whether a namesake shares it.
 
-        Raises CallFailed and InDoubtError, if Prometheus fails or warns.
+        Raises CallFailed.
         """
         own = _Service(namespace, service)
         counters = []
-        for counter in self._store.find_counters(namespace, service, port_names):
-            if counter.source.name == TRAEFIK:
+        for counter in self._store.find_counters(namespace, service, port_names, self._select):
+            source = counter.source
+            if source.name == TRAEFIK:
                 counters.append(replace(counter, sharing=self._check_traefik(counter, own)))
-            elif counter.source.name == ENVOY_GATEWAY:
-                counters.append(self._keep_own_rules(counter, own))
+            elif source.name == ENVOY_GATEWAY and self._find_own_rules(own) is None:
+                counters.append(replace(counter, sharing=Sharing.UNKNOWN))
             else:
                 counters.append(counter)
-        # An HTTPRoute without a rule for this Service alone has no selector left.
-        return [counter for counter in counters if counter.selectors]
+        return counters
+
+    def _select(
+        self, source: Source, namespace: str, service: str, ports: Sequence[str]
+    ) -> list[str]:
+        """Return a source's selectors for a Service. Envoy Gateway's follow from the HTTPRoutes."""
+        selectors = selectors_for(source, namespace, service, ports)
+        if source.name != ENVOY_GATEWAY or not selectors:
+            return selectors
+        rules = self._find_own_rules(_Service(namespace, service))
+        return selectors if rules is None else selectors_of_rules(namespace, rules)
 
     def _check_traefik(self, counter: RequestCounter, own: _Service) -> Sharing:
         """Decide whether Traefik gives any of this Service's names to another Service too."""
@@ -99,27 +113,31 @@ class Namesakes:
                     return Sharing.YES
         return sharing
 
-    def _keep_own_rules(self, counter: RequestCounter, own: _Service) -> RequestCounter:
-        """Narrow Envoy Gateway's counter to the route's rules that lead only to this Service."""
+    def _find_own_rules(self, own: _Service) -> dict[str, list[int]] | None:
+        """Return the positions of the rules that lead only to this Service, by HTTPRoute.
+
+        Returns None if chaosd can only assume that there is a route with the Service's name.
+        """
         routes = self._list_routes(own.namespace) or ()
-        # The counter was found by assuming that the route has the name of the Service.
-        route = next((route for route in routes if route.name == own.name), None)
-        if route is None:
-            return replace(counter, sharing=Sharing.UNKNOWN)
-        rules = route.spec.rules or ()
-        positions = [position for position, rule in enumerate(rules) if _leads_only_to(rule, own)]
-        selectors = (selector_of_rules(own.namespace, own.name, positions),) if positions else ()
-        return replace(counter, selectors=selectors)
+        own_rules: dict[str, list[int]] = {}
+        for route in routes:
+            for position, rule in enumerate(route.spec.rules or ()):
+                if _leads_only_to(rule, own):
+                    own_rules.setdefault(route.name, []).append(position)
+        is_known = own_rules or any(route.name == own.name for route in routes)
+        return dict(islice(own_rules.items(), _MAX_ROUTES)) if is_known else None
 
     def _list[T](self, resource: Resource, namespace: str, into: type[T]) -> list[T] | None:
-        """Return a namespace's objects of one kind; None if they can't all be read."""
+        """Return a namespace's objects of one kind; None if they are forbidden, or too many."""
         try:
             pages = self._api.pages(resource, namespace, into, limit=100)
             objects = [*islice(chain.from_iterable(pages), _MAX_OBJECTS + 1)]
         except NotFound:
             return []
-        except CallFailed:
+        except Forbidden:
             return None
+        except CallFailed as error:
+            raise IncompleteError(f"chaosd could not list {resource.plural}") from error
         return objects if len(objects) <= _MAX_OBJECTS else None
 
 
@@ -133,4 +151,6 @@ def _is_namesake(endpoint_slice: _Slice, traefik_name: str, own: _Service) -> bo
 def _leads_only_to(rule: RouteRule, own: _Service) -> bool:
     """Whether a rule sends all its requests to this Service. A backend of weight 0 gets none."""
     backends = [ref for ref in rule.backend_refs or () if ref.weight]
+    if any(ref.kind != "Service" for ref in backends):
+        return False
     return {_Service(ref.namespace or own.namespace, ref.name) for ref in backends} == {own}

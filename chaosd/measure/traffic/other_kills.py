@@ -74,6 +74,8 @@ def _may_have_caused_errors(other: Intent, intent: Intent, began: float, ended: 
         return False
     # Only a kill that should cost no errors, and was survived, is ruled out. Calm real traffic
     # wouldn't be enough: callers in the cluster bypass a gateway.
+    if other.shown.traffic_due:  # its counts come later than these, which is no sign of harm
+        other = replace(other, shown=replace(other.shown, traffic={}))
     return unavoidable_seconds(other) != 0 or assess_intent(other).outcome is not Outcome.SURVIVED
 
 

@@ -5,13 +5,14 @@ real traffic first calls :meth:`Store.find_counters`, to learn which sources see
 minutes after the kill, :meth:`Store.read` returns a :class:`Timeline`: the new requests and errors
 in each *step* of 5 seconds. The caller adds those up for the kill's record.
 
-Wrong numbers would blame a workload for nothing. So if they may be incomplete, or include another
-Service or cluster, a method raises :class:`InDoubtError`. If a query fails, it raises CallFailed.
+Wrong numbers would blame a workload for nothing. So if they may include another Service or cluster,
+a method raises :class:`InDoubtError`. If a query fails or its answer may be incomplete, it raises
+CallFailed, and a later try may succeed.
 """
 
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum, auto
 from functools import cached_property
 
@@ -32,6 +33,7 @@ MAX_SCRAPE_SECONDS = 120
 _RECENT_SECONDS = 2 * MAX_SCRAPE_SECONDS
 """How far back chaosd looks for a Service's series. Their samples tell the scrape interval."""
 _QUERY_SECONDS = 10.0
+_MAX_LAG_SECONDS = 60.0
 _MAX_COUNT = 1e18
 _CLUSTER_LABELS = ("cluster", "cluster_name", "k8s_cluster", "k8s_cluster_name")
 """The labels that metrics stores commonly use to tell clusters apart."""
@@ -43,6 +45,15 @@ kill."""
 
 class InDoubtError(Exception):
     """The numbers that Prometheus gives may not be those of this Service; the message says why."""
+
+
+class IncompleteError(CallFailed):
+    """Something that a count needs is missing for now. The message says what, for any tenant."""
+
+
+def describe_failure(error: CallFailed) -> str:
+    """Say why a count failed. Tenants read this, so it has no address."""
+    return str(error) if isinstance(error, IncompleteError) else "chaosd could not query Prometheus"
 
 
 class Sharing(Enum):
@@ -74,8 +85,6 @@ class Timeline(Struct, frozen=True):
     gave up on has this metric."""
     has_gap: bool = False
     """Whether a gateway restarted after the kill, or wasn't scraped to the end."""
-    why: str | None = None
-    """Why ``started`` is missing, although the source has it."""
 
 
 class Store:
@@ -90,10 +99,31 @@ class Store:
         self._seconds_ago = seconds_ago
 
     @cached_property
+    def _clock(self) -> tuple[float, float]:
+        """The Unix time for which the server evaluates a query of "now", and its :attr:`lag`."""
+        result = query(self._client, self._server, "vector(time())", Deadline(_QUERY_SECONDS))
+        evaluated_at = _check_number(sum(series.value for series in result.series))
+        return evaluated_at, min(max(0.0, result.at - evaluated_at), _MAX_LAG_SECONDS)
+
+    @property
+    def lag(self) -> float:
+        """For how many seconds the server hides new samples. Read no moment that is more recent.
+
+        Prometheus has no lag. VictoriaMetrics answers as of 30 s ago (``-search.latencyOffset``),
+        but dates the answer now. Releases before 1.85 let no query turn that off.
+        """
+        return self._clock[1]
+
+    @property
     def _moment(self) -> float:
         """The store's moment in Unix seconds, by Prometheus' clock. The cluster's may differ."""
-        result = query(self._client, self._server, "vector(time())", Deadline(_QUERY_SECONDS))
-        return _check_number(sum(series.value for series in result.series)) - self._seconds_ago
+        evaluated_at, lag = self._clock
+        return evaluated_at + lag - self._seconds_ago
+
+    @cached_property
+    def has_targets(self) -> bool:
+        """Whether Prometheus had scraped anything shortly before the store's moment."""
+        return bool(self._query("count(up)"))
 
     @cached_property
     def sources(self) -> list[Source]:
@@ -103,17 +133,21 @@ class Store:
         ]
 
     def find_counters(
-        self, namespace: str, service: str, port_names: Sequence[str] = ()
+        self,
+        namespace: str,
+        service: str,
+        port_names: Sequence[str] = (),
+        choose_selectors: Callable[[Source, str, str, Sequence[str]], list[str]] = selectors_for,
     ) -> list[RequestCounter]:
         """Return a counter for each source that has recent samples of a Service."""
-        counters: dict[str, RequestCounter] = {}
+        counters: list[RequestCounter] = []
         for source in self.sources:
             # A fallback also counts attempts that were retried, so the gateway's other metric wins.
-            if source.is_fallback and source.name in counters:
+            if source.is_fallback and any(other.source.name == source.name for other in counters):
                 continue
             sample_counts = {}
             # One selector at a time, so that no URL gets too long for a proxy.
-            for selector in selectors_for(source, namespace, service, port_names):
+            for selector in choose_selectors(source, namespace, service, port_names):
                 series = self._series(source.metric, selector)
                 results = self._query(f"max(count_over_time({series}[{_RECENT_SECONDS}s]))")
                 if count := _check_number(sum(result.value for result in results)):
@@ -123,10 +157,8 @@ class Store:
             # The series with the most samples tells how often Prometheus scrapes the source.
             steps_per_scrape = round(_RECENT_SECONDS / max(sample_counts.values()) / STEP)
             scrape_seconds = min(MAX_SCRAPE_SECONDS, max(1, steps_per_scrape) * STEP)
-            # A gateway may be stored under a second metric name, with `_total`. Both are kept.
-            key = source.metric if source.name in counters else source.name
-            counters[key] = RequestCounter(source, tuple(sample_counts), scrape_seconds)
-        return list(counters.values())
+            counters.append(RequestCounter(source, tuple(sample_counts), scrape_seconds))
+        return counters
 
     def list_service_names(self, counter: RequestCounter) -> set[str]:
         """Return what a counter's series have in the label ``service``, as their source set it."""
@@ -161,10 +193,7 @@ class Store:
         requests = read_steps((source.metric, ""))
         errors = read_steps(*source.error_series)
         has_gap = any(self._has_gap(counter, selector, after) for selector in counter.selectors)
-        try:
-            started = read_steps((source.started, "")) if source.started else None
-        except (InDoubtError, CallFailed) as error:  # the other figures still stand
-            return Timeline(requests, errors, None, has_gap, str(error))
+        started = read_steps((source.started, "")) if source.started else None
         return Timeline(requests, errors, started, has_gap)
 
     def _read_growth(
@@ -190,7 +219,12 @@ class Store:
         # So does one that was scraped since the kill, but no longer at the end.
         since_kill = f"count by (job, instance) (count_over_time({series}[{after + margin:.0f}s]))"
         at_end = f"count by (job, instance) (count_over_time({series}[{margin:.0f}s]))"
-        return bool(self._query(f"count({restarted} or ({since_kill} unless {at_end}))"))
+        # If Prometheus itself was down, it may have no sample since the kill at all.
+        unscraped = f"absent_over_time({series}[{margin:.0f}s])"
+        # If it came back without its data, a counter's first sample doesn't say when it grew.
+        forgotten = f"(count(up) unless count(up offset {after:.0f}s))"
+        gaps = (restarted, f"({since_kill} unless {at_end})", unscraped, forgotten)
+        return bool(self._query(f"count({' or '.join(gaps)})"))
 
     def _check_cluster(self, source: Source, clusters: Sequence[Mapping[str, str]]) -> None:
         """Raise InDoubtError if a result may be from another cluster's Service of the same name.
@@ -238,9 +272,9 @@ def _step_growth(counter: str) -> str:
 
 
 def _check_warnings(warnings: Sequence[str]) -> None:
-    """Raise InDoubtError if Prometheus warns that data may be missing or wrong."""
+    """Raise IncompleteError if Prometheus warns that data may be missing or wrong."""
     if (warning := data_warning(warnings)) is not None:
-        raise InDoubtError(f"Prometheus warns: {warning}")
+        raise IncompleteError(f"Prometheus warns: {warning}")
 
 
 def _check_number(number: float) -> float:

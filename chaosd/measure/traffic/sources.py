@@ -10,8 +10,8 @@ names for a Service depend on its provider, and can be ambiguous. Nothing here s
 """
 
 import re
-from collections.abc import Sequence
-from itertools import accumulate
+from collections.abc import Mapping, Sequence
+from itertools import accumulate, batched
 
 from msgspec.structs import replace
 
@@ -22,6 +22,9 @@ TRAEFIK, ENVOY_GATEWAY = "Traefik", "Envoy Gateway"
 """The sources whose names for a Service may be those of another one too."""
 _DNS_LABEL = re.compile("[a-z0-9-]{1,63}")
 """The names of namespaces and Services. None of these characters has a meaning in a selector."""
+_ROUTE_NAME = re.compile("[a-z0-9.-]{1,253}")
+_ROUTES_PER_SELECTOR = 5
+"""More could make the URL of a query too long for a proxy."""
 _HTTP_ERRORS = "5..|429|499"
 """With 429, the pods that are left may be shedding load. With 499, the client gave up waiting."""
 _HASH = "[0-9a-f]{20}"
@@ -82,6 +85,15 @@ _AS_EXPOSED = (
         selectors=('envoy_cluster_name=~"{namespace}_{service}_[0-9]+"',),
         lacks_unrouted=False,
     ),
+    # buildClusterName in kgateway's source. A Gateway's client certificate adds a cluster.
+    replace(
+        _ENVOY_GATEWAY,
+        name="kgateway",
+        selectors=(
+            'envoy_cluster_name=~"kube_{namespace}_{service}_(gw_backend_client_cert_.+_)?[0-9]+"',
+        ),
+        lacks_unrouted=False,
+    ),
 )
 """The sources, with the metric names that they expose themselves."""
 
@@ -115,10 +127,17 @@ def selectors_for(source: Source, namespace: str, service: str, ports: Sequence[
     ]
 
 
-def selector_of_rules(namespace: str, route: str, rules: Sequence[int]) -> str:
-    """Return Envoy Gateway's selector for some rules of an HTTPRoute, by their positions."""
-    positions = "|".join(map(str, rules))
-    return f'envoy_cluster_name=~"httproute/{namespace}/{route}/rule/({positions})(/.+)?"'
+def selectors_of_rules(namespace: str, rules: Mapping[str, Sequence[int]]) -> list[str]:
+    """Return Envoy Gateway's selectors for some rules: their positions, by their HTTPRoute."""
+    patterns = [
+        f"{route.replace('.', '[.]')}/rule/({'|'.join(map(str, positions))})"
+        for route, positions in rules.items()
+        if _ROUTE_NAME.fullmatch(route)
+    ]
+    return [
+        f'envoy_cluster_name=~"httproute/{namespace}/({"|".join(batch)})(/.+)?"'
+        for batch in batched(patterns, _ROUTES_PER_SELECTOR, strict=False)
+    ]
 
 
 def list_traefik_namespaces(name: str) -> list[str]:
@@ -138,6 +157,10 @@ def is_traefik_name_of(name: str, namespace: str, service: str, ports: Sequence[
     """Whether Traefik may give this name to a Service whose ports have these names."""
     if not _DNS_LABEL.fullmatch(service) or _normalized(service) not in _normalized(name):
         return False
+    # Unlike a selector, this can compare the name of any Ingress with the length that follows it.
+    sized = f"{_with_length(namespace)}-(.+)-([0-9]{{1,3}})-{_with_length(service)}-.+"
+    if (match := re.fullmatch(sized, name)) and len(match[1]) == int(match[2]):
+        return True
     return bool(re.fullmatch(_traefik_names(namespace, service, ports), name))
 
 
@@ -157,8 +180,18 @@ def _traefik_names(namespace: str, service: str, ports: Sequence[str]) -> str:
     prefix = _normalized(namespace)
     name = _normalized(service)
     ingress = f"[^-]+|{name}(-[^-]+)?|.+-ingress"
+    # Since 3.7.17, the ingress-nginx provider puts each part's length after it. A number among the
+    # words of an Ingress could be the length of a longer namespace, such as `shop-4`.
+    sized_service = _with_length(service)
+    sized_ingress = f"{sized_service}|([0-9.]*[a-z][^-]*-+)+[0-9]+"
+    sized = f"{_with_length(namespace)}-({sized_ingress})-{sized_service}-({port})-[0-9]+"
+    # With `safeNaming`, parts are joined by `_`, which no name can contain. The only Service of a
+    # route is named after the IngressRoute. One of several has its own name after its parent's.
+    parent = "[^_]+_[^_]+_(([0-9]+_)?(wrr|hrw)_[0-9]+|mirroring|failover|fallback)"
     return "|".join(
         (
+            f"{sized}@kubernetesingressnginx",
+            f"({namespace}_{service}_[0-9]+_lb|{parent}_{namespace}_{service}_[^_]+)@kubernetescrd",
             f"{prefix}-{name}-({port})@kubernetes(crd)?",
             f"{prefix}-{name}-{_HASH}@kubernetescrd",
             f"{prefix}-(({ingress})-)?{name}-({port})(-canary)?@kubernetesingressnginx",
@@ -166,6 +199,10 @@ def _traefik_names(namespace: str, service: str, ports: Sequence[str]) -> str:
             f"[a-z]+route-.+-{_HASH}-svc-{namespace}-{service}-[0-9]+@kubernetesgateway",
         )
     )
+
+
+def _with_length(name: str) -> str:
+    return f"{name}-{len(name)}"
 
 
 def _normalized(name: str) -> str:

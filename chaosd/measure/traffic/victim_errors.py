@@ -1,27 +1,31 @@
 """Adds to a kill's record the errors that real clients got from the workloads that it hit.
 
-When chaosd's own test requests have ended, their sampler calls :meth:`RealTraffic.store_and_count`.
-If Prometheus is configured, a thread then finds the gateways and meshes that count each Service,
-waits until the kill's last requests have been scraped, and stores the counts in the *intent*, the
-kill's record in chaosd's ledger. :mod:`chaosd.evidence.traffic_rule` judges them later.
+Errors reach Prometheus late, and they can decide the result. So when chaosd's own test requests
+have ended, their sampler notes in the *intent*, the kill's record in chaosd's ledger, which counts
+are due, and by when (:func:`with_due_counts`). All outputs wait for them, unless the kill has
+already failed. Counts that never come leave it without a pass.
 
-Errors reach Prometheus late, and they can decide the result. So the record first says that counts
-are due, and all outputs wait for them, unless the kill has already failed. If nothing counts the
-Service, that wait ends at once.
+:class:`RealTraffic` works only from the ledger, so the next leader finishes what a restart has
+interrupted. It finds the gateways and meshes that count each Service, and stores the counts once
+the kill's last requests have been scraped. If nothing counts the Service, the wait ends at once.
+After a failed query or write, it tries again while there is time.
+:mod:`chaosd.evidence.traffic_rule` judges the counts later.
 """
 
+import math
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from functools import partial
-from threading import Event
 from typing import Protocol
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.api_client.api import Api
+from chaosd.api_client.clock import ServerClock
 from chaosd.calls import CallFailed
 from chaosd.config.model import Prometheus
+from chaosd.evidence.completeness import is_counting_traffic
 from chaosd.evidence.traffic_rule import has_harm
 from chaosd.history.answer import KnownKills, newest_kills
 from chaosd.history.records import Kill
@@ -32,7 +36,15 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.store import LedgerStore
-from chaosd.ledger.traffic import AFTER, LATE, MAX_DUE, Counted, SourceCounts
+from chaosd.ledger.traffic import (
+    AFTER,
+    LATE,
+    MAX_DUE,
+    MAX_PORTS,
+    AwaitedService,
+    Counted,
+    SourceCounts,
+)
 from chaosd.measure.client.dial import StartThread
 from chaosd.measure.timing import to_boot
 from chaosd.measure.traffic.allowance import excused_seconds
@@ -42,16 +54,18 @@ from chaosd.measure.traffic.namesakes import Namesakes
 from chaosd.measure.traffic.other_kills import is_mixed_with_another_kill, with_other_kills
 from chaosd.measure.traffic.prometheus import (
     MAX_SCRAPE_SECONDS,
-    InDoubtError,
     RequestCounter,
     Store,
+    describe_failure,
 )
 
 _INGESTION_SECONDS = 5.0
 """How long it takes until a sample can be queried, also in a remote store."""
-_MAX_WAIT_SECONDS = max(AFTER, LATE + MAX_SCRAPE_SECONDS) + 60.0
-"""How long the outputs wait for the counts: the longest counted time, and a minute for queries."""
-_POLL_SECONDS = 15.0
+_SLOW_INGESTION_SECONDS = 60.0
+"""For how long samples that are missing at the end of a count may still arrive."""
+_MAX_WAIT_SECONDS = max(AFTER, LATE + MAX_SCRAPE_SECONDS) + 120.0
+"""How long the outputs wait for the counts: the longest counted time, and two minutes for tries."""
+_RETRY_SECONDS = 15.0
 
 
 class Process(Protocol):
@@ -100,13 +114,49 @@ def read_intents(process: Process) -> dict[str, Intent]:
     return {intent.id: intent for intent in last.ledger.all_intents()} if last else {}
 
 
+def with_due_counts(
+    process: Process,
+    clock: ServerClock,
+    intent: Intent,
+    shown: Shown,
+    services: Sequence[HitService],
+) -> Shown:
+    """Add to what chaosd's own samples have ``shown`` that the counts of these Services are due.
+
+    Store both in one write. With two, a reader could take the samples alone for the result.
+    """
+    if find_prometheus(process) is None:
+        return shown
+    now, reserved_at = clock.boot(), to_boot(clock, intent.reserved_at)
+    # The clock may have jumped since the kill, so keep the number in the ledger's range.
+    due = min(max(1, round(now + _MAX_WAIT_SECONDS - reserved_at)), MAX_DUE)
+    traffic = {}
+    for service in services:
+        hit, sampled = round(service.hit_at - reserved_at, 1), round(now - service.hit_at, 1)
+        awaited = AwaitedService(service.name, hit, sampled, tuple(service.port_names[:MAX_PORTS]))
+        traffic[str(service.workload)] = Counted(
+            was_emptied=service.was_emptied, pods=max(1, service.pods), due=due, awaited=awaited
+        )
+    return replace(shown, traffic=traffic)
+
+
 class _Target(Struct, frozen=True):
     """A Service to count, with the counters that gateways and meshes have for it."""
 
-    service: HitService
+    workload: WorkloadKey
+    service: AwaitedService
     counters: Sequence[RequestCounter]
-    sampled_seconds: float
-    """For how long after the kill chaosd's own test requests went on."""
+
+
+class _Progress(Struct):
+    """How far this process is with the counts of one kill. Another one can start afresh."""
+
+    next_try: float = -math.inf
+    """On the boot clock. Infinite while a try is running."""
+    empty_since: float | None = None
+    """When Prometheus was first seen to have lost its data, on the boot clock."""
+    targets: list[_Target] | None = None
+    """None until Prometheus has said which counters it has."""
 
 
 class RealTraffic:
@@ -117,95 +167,112 @@ class RealTraffic:
         self._api = api
         self._clock = api.clock
         self._start = start
+        self._progress: dict[str, _Progress] = {}  # by the intent's id
 
-    def store_and_count(self, intent: Intent, shown: Shown, services: Sequence[HitService]) -> None:
-        """Store what chaosd's own samples have ``shown``, and start counting the real requests."""
-        server = find_prometheus(self._process)
-        if server is None or not services:
-            self._process.showed(intent.id, shown)
-            return
-        now = self._clock.boot()
-        due = round(now + _MAX_WAIT_SECONDS - to_boot(self._clock, intent.reserved_at))
-        # The clock may have jumped since the kill, so keep the number in the ledger's range.
-        awaited = Counted(due=min(max(1, due), MAX_DUE))
-        traffic = {str(service.workload): awaited for service in services}
-        # One write stores the samples and says that counts are due. With two, a reader could take
-        # the samples alone for the result.
-        self._process.showed(intent.id, replace(shown, traffic=traffic))
-        self._start(partial(self._count_and_store, intent.id, services, server, now))
+    def count_due(self) -> None:
+        """Start the next try for each kill whose counts are due. The leader calls this often."""
+        server, now = find_prometheus(self._process), self._clock.now()
+        intents = read_intents(self._process).values()
+        due = [intent for intent in intents if is_counting_traffic(intent, now)]
+        self._progress = {intent.id: self._progress.get(intent.id, _Progress()) for intent in due}
+        for intent in due:
+            progress = self._progress[intent.id]
+            if server and progress.next_try <= self._clock.boot():
+                progress.next_try = math.inf
+                self._start(partial(self._try_counting, intent, progress, server))
 
-    def _count_and_store(
-        self, intent_id: str, services: Sequence[HitService], server: Prometheus, sampled_at: float
-    ) -> None:
-        """Store each workload's counts, or why there are none. ``sampled_at`` is a boot time."""
-        with closing(Client()) as client:
-            traffic = self._count(intent_id, services, client, server, sampled_at)
+    def _try_counting(self, intent: Intent, progress: _Progress, server: Prometheus) -> None:
+        """Store a kill's counts if Prometheus has them by now, or why it can't be asked."""
+        stored = intent.shown.traffic
+        pause = _RETRY_SECONDS
+        try:
+            with closing(Client()) as client:
+                if progress.targets is None:
+                    progress.targets = self._find_targets(intent, progress, client, server)
+                if progress.targets is None:
+                    return
+                if (seconds_left := self._seconds_until_scraped(intent, progress.targets)) > 0:
+                    pause = min(pause, seconds_left)
+                elif traffic := self._count(intent, progress.targets, client, server):
+                    self._store(intent, traffic)
+        except CallFailed as error:
+            # The counts stay due. The reason is stored now, because this try may be the last.
+            failure = (SourceCounts("Prometheus", why=describe_failure(error)),)
+            self._store(intent, {key: replace(old, sources=failure) for key, old in stored.items()})
+        finally:
+            progress.next_try = self._clock.boot() + pause
+
+    def _store(self, intent: Intent, traffic: dict[str, Counted]) -> None:
         # Afterwards, the result has been published without the counts, and must not change.
-        if self._clock.boot() < sampled_at + _MAX_WAIT_SECONDS:
-            self._process.showed(intent_id, Shown(traffic=traffic))
+        if is_counting_traffic(intent, self._clock.now()) and traffic != intent.shown.traffic:
+            self._process.showed(intent.id, Shown(traffic=traffic))
+
+    def _find_targets(
+        self, intent: Intent, progress: _Progress, client: Client, server: Prometheus
+    ) -> list[_Target] | None:
+        """Return the awaited Services that have counters; None if it is too early to tell."""
+        age = self._seconds_since(intent, 0.0)
+        now, at_kill = Store(client, server), Store(client, server, self._clock.real(age))
+        has_failed = any(counted.sources for counted in intent.shown.traffic.values())
+        # A Prometheus that has restarted without its data needs time to find the gateways again.
+        if not at_kill.has_targets and (has_failed or now.has_targets):
+            progress.empty_since = progress.empty_since or self._clock.boot()
+            if self._clock.boot() < progress.empty_since + MAX_SCRAPE_SECONDS:
+                return None
+        # One that was down for minutes has no recent samples, so ask as of the kill too.
+        finders = [Namesakes(self._api, store) for store in (now, at_kill)]
+        targets = []
+        for name, counted in intent.shown.traffic.items():
+            workload, service = WorkloadKey.parse(name), counted.awaited
+            # Release 0.5.0 didn't store what to count.
+            if service is None:
+                return None
+            for finder in finders:
+                if counters := finder.find_counters(
+                    workload.namespace, service.name, service.ports
+                ):
+                    targets.append(_Target(workload, service, counters))
+                    break
+        return targets
+
+    def _seconds_since(self, intent: Intent, seconds_after_kill: float) -> float:
+        return (self._clock.now() - intent.reserved_at).total_seconds() - seconds_after_kill
+
+    def _seconds_until_scraped(self, intent: Intent, targets: Sequence[_Target]) -> float:
+        """Return how long it takes until Prometheus has all requests of the kill."""
+        # The recovery, or an outage that the owner's own client saw, may be stored meanwhile.
+        # Both change for how long to count, so the windows are chosen again at each try.
+        intents = read_intents(self._process)
+        ends = (_end_of(target, _choose_window(intent, target, intents)) for target in targets)
+        return _INGESTION_SECONDS - self._seconds_since(intent, max(ends, default=-math.inf))
 
     def _count(
-        self,
-        intent_id: str,
-        services: Sequence[HitService],
-        client: Client,
-        server: Prometheus,
-        sampled_at: float,
-    ) -> dict[str, Counted]:
-        """Return each workload's counts, or why there are none."""
+        self, intent: Intent, targets: Sequence[_Target], client: Client, server: Prometheus
+    ) -> dict[str, Counted] | None:
+        """Return the requests of a kill by workload; None if its last samples may still arrive."""
+        intents = read_intents(self._process)
         # Each workload gets an entry even if nothing counts it, because that ends the wait.
-        traffic = {str(service.workload): Counted() for service in services}
-        try:
-            namesakes = Namesakes(self._api, Store(client, server))
-            targets = []
-            for service in services:
-                namespace = service.workload.namespace
-                counters = namesakes.find_counters(namespace, service.name, service.port_names)
-                if counters:
-                    targets.append(_Target(service, counters, sampled_at - service.hit_at))
-            traffic |= self._wait_and_count(intent_id, targets, client, server)
-        except (InDoubtError, CallFailed) as error:
-            is_doubt = isinstance(error, InDoubtError)
-            why = str(error) if is_doubt else "chaosd could not query Prometheus"
-            traffic = dict.fromkeys(traffic, Counted((SourceCounts("Prometheus", why=why),)))
-        return traffic
-
-    def _wait_and_count(
-        self, intent_id: str, targets: Sequence[_Target], client: Client, server: Prometheus
-    ) -> dict[str, Counted]:
-        """Wait until Prometheus has all requests of the kill, and return them by workload."""
-        clock = self._clock
-        while True:
-            # The recovery, or an outage that the owner's own client saw, may be stored meanwhile.
-            # Both change for how long to count, so the windows are chosen again at each pass.
-            intents = read_intents(self._process)
-            intent = intents.get(intent_id)
-            if not targets or intent is None:
-                return {}
-            windows = [_choose_window(intent, target, intents) for target in targets]
-            ends = [
-                target.service.hit_at + window.end_seconds(target.counters)
-                for target, window in zip(targets, windows, strict=True)
-            ]
-            seconds_left = max(ends) + _INGESTION_SECONDS - clock.boot()
-            if seconds_left <= 0:
-                break
-            Event().wait(clock.real(min(seconds_left, _POLL_SECONDS)))
-
-        traffic = {}
-        for target, window, end in zip(targets, windows, ends, strict=True):
-            service = target.service
-            workload = str(service.workload)
+        traffic = dict.fromkeys(intent.shown.traffic, Counted())
+        for target in targets:
+            workload = str(target.workload)
+            window = _choose_window(intent, target, intents)
             # Each Service is counted as of the end of its own window.
-            store = Store(client, server, seconds_ago=clock.real(clock.boot() - end))
-            counted = Counted(
-                sources=count_service(store, target.counters, window),
+            age = self._seconds_since(intent, _end_of(target, window))
+            store = Store(client, server, seconds_ago=self._clock.real(age))
+            if self._clock.real(age) < store.lag:
+                return None
+            sources = count_service(store, target.counters, window)
+            if age < _SLOW_INGESTION_SECONDS and any(counts.has_gap for counts in sources):
+                return None
+            counted = replace(
+                intent.shown.traffic[workload],
+                sources=sources,
                 unavoidable=excused_seconds(intent, workload),
-                was_emptied=service.was_emptied,
                 has_other_kill=is_mixed_with_another_kill(intent, workload, intents.values()),
-                pods=max(1, service.pods),
+                due=None,
+                awaited=None,
             )
-            counted = with_other_kills(counted, intent, service.workload, intents.values())
+            counted = with_other_kills(counted, intent, target.workload, intents.values())
             # Real traffic can only fail the workload that the kill was aimed at, not a drained one.
             if workload == intent.workload:
                 counted = self._with_earlier_harm(intent, counted)
@@ -237,16 +304,21 @@ class RealTraffic:
         return replace(counted, follows_harm=True, suspects=suspects)
 
 
+def _end_of(target: _Target, window: Window) -> float:
+    """Return when the counted time of a Service ends, in seconds after the kill's reservation."""
+    return target.service.hit + window.end_seconds(target.counters)
+
+
 def _choose_window(intent: Intent, target: _Target, intents: Mapping[str, Intent]) -> Window:
     """Decide which requests to a Service belong to the kill, by what is known of it so far."""
-    workload = str(target.service.workload)
+    workload = str(target.workload)
     earlier_kills = time_earlier_kills(intent, workload, intents.values())
     # A kill that must cost errors is counted for a fixed time.
     if excused_seconds(intent, workload):
         return Window(None, earlier_kills)
     # Any other is counted until the old pod is gone and the new one Ready. Test requests go on at
     # least that long. For the workload that the kill was aimed at, the exact times may be known.
-    settled_seconds = target.sampled_seconds
+    settled_seconds = target.service.sampled
     if workload == intent.workload and intent.recovery_seconds is not None:
         moments = intent.shown.moments.get(workload)
         old_pod_ended = moments.ended if moments and moments.ended else 0.0

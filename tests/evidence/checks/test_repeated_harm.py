@@ -73,14 +73,14 @@ def test_calm_traffic_changes_no_result(traffic: Counted) -> None:
 
 
 def test_no_output_has_a_result_while_the_counts_are_due() -> None:
-    """If a restart has lost them, the test requests decide."""
+    """If they never come, the kill has no pass."""
     intent = with_traffic(Counted(due=330))
     before, after = (intent.reserved_at + timedelta(seconds=seconds) for seconds in (329, 330))
     waiting = conclude(intent, before)
     assert (waiting.result, waiting.is_final) == (KillResult.PENDING, False)
     assert gauge_labels(intent, before)["outcome"] == "pending"
     results = NewResults(ledger_of(intent), before)
-    final = conclude(KILLS["good"], after).result
+    final = KillResult.NOT_MEASURED
     assert conclude(intent, after).result is final
     assert results.take(ledger_of(intent), after) == [(intent, final)]
 

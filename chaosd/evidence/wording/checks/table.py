@@ -19,6 +19,7 @@ from chaosd.evidence.checks.front_door import FrontDoorCheck
 from chaosd.evidence.checks.frozen_pod_callers import CallersCheck
 from chaosd.evidence.checks.kept_connection import KeptConnectionCheck
 from chaosd.evidence.checks.kubernetes_api import KubernetesApiCheck
+from chaosd.evidence.checks.missing_counts import MissingCountsCheck
 from chaosd.evidence.checks.real_traffic import RealTrafficCheck
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.checks.table import check_types
@@ -31,6 +32,7 @@ from chaosd.evidence.wording.checks.freeze import FreezeWording
 from chaosd.evidence.wording.checks.front_door import FrontDoorWording
 from chaosd.evidence.wording.checks.kept_connection import KeptConnectionWording
 from chaosd.evidence.wording.checks.kubernetes_api import KubernetesApiWording
+from chaosd.evidence.wording.checks.missing_counts import MissingCountsWording
 from chaosd.evidence.wording.checks.real_callers import CallersWording
 from chaosd.evidence.wording.checks.service import ServingWording
 from chaosd.evidence.wording.checks.traffic import RealTrafficWording
@@ -49,6 +51,7 @@ ADDITIONAL_WORDINGS: dict[type[AdditionalCheck], type[AdditionalWording[Addition
     FrontDoorCheck: FrontDoorWording,
     CallersCheck: CallersWording,
     KeptConnectionCheck: KeptConnectionWording,
+    MissingCountsCheck: MissingCountsWording,
     RealTrafficCheck: RealTrafficWording,
 }
 
