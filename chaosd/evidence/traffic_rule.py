@@ -15,7 +15,8 @@ produce few errors, so a kill with an allowance of a minute or less also did har
 requests still fail in the fourth minute.
 
 Errors can have other causes, so harm fails a kill only if the last such kill that could be judged
-did harm too, and no other workload was killed beside all of them.
+did harm too, and no other workload was killed beside all of them. Some Services are never calm, so
+harm that was seen once also ends with any kill that would have shown the same errors, and didn't.
 
 Harm is neither found nor ruled out if:
 
@@ -42,6 +43,9 @@ from msgspec.structs import replace
 
 from chaosd.evidence.limits import EVICTION_LIMIT_SECONDS
 from chaosd.ledger.traffic import AFTER, JUST_BEFORE, TAIL, Counted, Requests, SourceCounts
+
+_MAX_SHARE_OF_HARM = 1 / 4
+"""A kill lacks an earlier one's harm only if its own extra errors are at most this part of that."""
 
 # For a kill that should cost no errors.
 _MIN_EXCESS_ERRORS = 3
@@ -136,6 +140,44 @@ def is_harm_repeated(counted: Counted) -> bool:
     """Whether this kill and the last one like it did harm. Only that fails a kill."""
     # A suspect is a workload of another namespace that chaosd killed during the errors each time.
     return counted.follows_harm and has_harm(counted) and not counted.suspects
+
+
+def lacks_harm_of(later: Counted, earlier: Counted) -> bool:
+    """Whether the harm of an ``earlier`` kill would have shown in a ``later`` one, and didn't."""
+    reading = judge_traffic(later)
+    if reading is None or reading.level in (Level.SUSPECT, Level.HARM):
+        return False
+    present = {counts.source: counts for counts in later.sources}
+    harmed = [each for each in earlier.sources if _judge_source(each, earlier).level is Level.HARM]
+    return bool(harmed) and all(
+        then.source in present and _lacks_errors(present[then.source], later, then, earlier.pods)
+        for then in harmed
+    )
+
+
+def _lacks_errors(
+    counts: SourceCounts, counted: Counted, then: SourceCounts, pods_then: int
+) -> bool:
+    """Whether ``counts`` would be harm with the extra errors of ``then``, and have far fewer."""
+    # Any other doubt, such as a gap, may hide errors.
+    if _judge_source(counts, counted).doubt not in (None, Doubt.UNCLEAR):
+        return False
+    # With more pods, the victim fails a smaller share of the requests.
+    scale = min(1, pods_then / counted.pods)
+
+    def with_harm(requests: Requests, harmed: Requests) -> Requests:
+        share = counts.before.share + max(0, harmed.share - then.before.share) * scale
+        return replace(requests, errors=requests.total * min(1, share))
+
+    repeated = replace(
+        counts,
+        after=with_harm(counts.after, then.after),
+        soon=counts.soon and with_harm(counts.soon, then.soon or then.after),
+        tail=counts.tail and with_harm(counts.tail, then.tail or then.after),
+    )
+    usual = counts.after.total * counts.before.share
+    has_few = counts.after.errors - usual <= (repeated.after.errors - usual) * _MAX_SHARE_OF_HARM
+    return has_few and _judge_source(repeated, counted).level is Level.HARM
 
 
 def _judge_source(counts: SourceCounts, counted: Counted) -> Reading:

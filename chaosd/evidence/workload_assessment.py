@@ -26,7 +26,7 @@ from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.survival import has_withstood
 from chaosd.evidence.tested_container import Aim, aim_of
 from chaosd.evidence.traffic_findings import with_doubt
-from chaosd.evidence.traffic_rule import is_harm_repeated
+from chaosd.evidence.traffic_rule import is_harm_repeated, lacks_harm_of
 from chaosd.evidence.weakness_table import (
     CALLER_STAYS,
     FAILS,
@@ -206,11 +206,19 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
             return True
         return False if any(code in self.shown.passed for code in _REAL_HARM) else None
 
+    def lacks_real_harm_of(self, earlier: WorkloadAssessment) -> bool:
+        """Whether real traffic would have shown the harm of an ``earlier`` kill, and didn't."""
+        now, then = (each.shown.traffic.get(each.workload) for each in (self, earlier))
+        return bool(now and then and self.kind is earlier.kind and lacks_harm_of(now, then))
+
     def rules_out(self, weakness: Weakness, earlier: WorkloadAssessment) -> bool:
         """Whether this kill is the retest that clears a weakness which an ``earlier`` one found."""
         # A gentler test, or one of another container, clears nothing.
         if not self.aim.retests(earlier.aim):
             return False
+        # Confirmed harm needs a calm kill. What may be chance needs less.
+        if earlier.may_be_chance(weakness.code) and self.lacks_real_harm_of(earlier):
+            return True
         facts = facts_of_weakness(weakness.code)
         # The kill must have looked for this very weakness, and stored that it is absent.
         if facts.retest is not Retest.PASSES:

@@ -12,7 +12,7 @@ keeps track of each *finding*: a failure, or a weakness that a kill showed. For 
 After ``chaosd forgive``, a failure is *withdrawn*, and also awaits a retest. Findings and their
 fixes expire with the original kill, after 90 days.
 
-Harm in real traffic that only one kill has shown may be chance. It stays open until a calm kill
+Harm in real traffic that only one kill has shown may be chance. It stays open until a later kill
 rules it out, but the workload only awaits a retest, and needs no fix yet.
 
 Only this module decides whether something is fixed. The report, a policy's ``after``, messages and

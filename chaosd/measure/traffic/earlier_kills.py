@@ -11,6 +11,7 @@ from datetime import timedelta
 
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.outcome import EVIDENCE_SPAN
+from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
 from chaosd.history.revision import has_same_setup
 from chaosd.ledger.ledger import Intent
@@ -47,12 +48,13 @@ def find_earlier_harm(
 ) -> Counted | None:
     """Return the real traffic of the last kill like this one, if it showed harm that still counts.
 
-    Kills whose traffic couldn't be judged are skipped, or noise would hide a fault for ever.
-    ``withdrawals`` are the times at which a person ran ``chaosd forgive`` for the workload, in Unix
-    seconds.
+    Kills whose traffic couldn't be judged are skipped, or noise would hide a fault for ever. But
+    one that would have shown that harm ends it. ``withdrawals`` are the times at which a person ran
+    ``chaosd forgive`` for the workload, in Unix seconds.
     """
     test = _identify_test(kill)
     alike = [other for other in others if _identify_test(other) == test and _was_over(other, kill)]
+    unjudged: list[WorkloadAssessment] = []
     for earlier in sorted(alike, key=lambda other: other.at, reverse=True):
         is_expired = kill.at - earlier.at > EVIDENCE_SPAN
         is_forgiven = earlier.at.timestamp() < max(withdrawals, default=0)
@@ -63,7 +65,11 @@ def find_earlier_harm(
         # as a rollout, may have caused.
         assessed = assess(earlier).workloads.get(earlier.workload)
         if assessed and assessed.has_real_harm is not None:
-            return earlier.shown.traffic.get(earlier.workload) if assessed.has_real_harm else None
+            is_over = any(later.lacks_real_harm_of(assessed) for later in unjudged)
+            has_harm = assessed.has_real_harm and not is_over
+            return earlier.shown.traffic.get(earlier.workload) if has_harm else None
+        if assessed:
+            unjudged.append(assessed)
     return None
 
 

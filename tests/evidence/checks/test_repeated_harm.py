@@ -186,6 +186,50 @@ def test_a_calm_retest_clears_harm_that_was_seen_once() -> None:
     assert has_earned_crash(*kills)
 
 
+def rare(errors: int, requests: int = 60, **more: Any) -> Counted:
+    """Each of two pods gets a request every three seconds, which is too few for a calm kill."""
+    counts = SourceCounts("Traefik", Requests(400), Requests(requests, errors), seconds=90)
+    return Counted((replace(counts, **more),), pods=2)
+
+
+def flaky(errors: int, burst: int = 40) -> Counted:
+    """Bursts of errors are so usual that no kill is calm."""
+    counts = SourceCounts("Traefik", Requests(6000, 120), Requests(900, errors), seconds=90)
+    return Counted((replace(counts, bursts=(burst, burst)),), pods=2)
+
+
+@named_rows(
+    ("first", "second", "is_cleared"),
+    {
+        "few requests, and no errors": (rare(8), rare(0), True),
+        "few requests, and a stray error": (rare(20), rare(1), True),
+        "few requests, and errors again": (rare(4), rare(2), False),
+        "far fewer requests": (rare(8), rare(0, 10), False),
+        "far more pods": (rare(8), replace(rare(0), pods=20), False),
+        "a gateway that restarted": (rare(8), rare(0, has_gap=True), False),
+        "another gateway": (rare(8), rare(0, source="Istio"), False),
+        "the usual noise": (flaky(200), flaky(30), True),
+        "more noise": (flaky(200), flaky(30, burst=100), False),
+        "half the errors": (flaky(150), flaky(90), False),
+        "a crash": (replace(rare(50), unavoidable=2), replace(rare(0), unavoidable=2), True),
+    },
+)
+def test_harm_that_was_seen_once_ends_with_a_kill_in_which_it_would_have_shown(
+    first: Counted, second: Counted, is_cleared: bool
+) -> None:
+    kills = kill_at(0, first), kill_at(1, second)
+    assert find_earlier_harm(kill_at(2, first), kills[:1], ()) == first
+    assert (find_earlier_harm(kill_at(2, first), kills, ()) is None) is is_cleared
+    assert (find_status(*kills) is not ServiceStatus.CHANGED) is is_cleared
+    assert has_earned_crash(*kills) is is_cleared
+
+
+def test_a_kill_with_few_requests_confirms_no_fix_of_repeated_harm() -> None:
+    repeated = replace(rare(8), follows_harm=True)
+    kills = [kill_at(0, rare(8)), kill_at(1, repeated), kill_at(2, rare(0), NEW_SETUP)]
+    assert not Progress.of_kills(WEB, kills, kills[-1].at, NEW_SETUP).fixed
+
+
 def test_a_new_setup_earns_a_crash_without_counts() -> None:
     assert has_earned_crash(kill_at(0, HARM), kill_at(1, Counted(), NEW_SETUP))
 
