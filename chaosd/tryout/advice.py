@@ -55,7 +55,7 @@ def choose_step(intent: Intent, assessment: Assessment, url_to_add: str | None) 
     door = intent.shown.front_door or DoorResult()
     if assessment.outcome.has_passed and not assessment.caveats:
         if door.is_health_check:
-            return f"Next: that URL is its health check, so {Step.OTHER_URL.text()}."
+            return f"Next: that URL seems to reach its health check, so {Step.OTHER_URL.text()}."
         return "Found nothing to fix, but chaosd can't confirm that the URL leads to this workload."
     return _step_to_measure(door)
 

@@ -9,6 +9,7 @@ import yaml
 
 from chaosd.sandbox import scenarios
 from chaosd.sandbox.pods import WARM_UP
+from tests.measure.front_door.routes import ingress, install
 from tests.support.sandbox import Rule
 from tests.support.waiting import until
 from tests.tryout.laptop import CONTEXT, WEB, Laptop
@@ -83,6 +84,18 @@ def test_a_url_that_never_fails_passes(laptop: Laptop) -> None:
     answer = laptop.say("try", "shop/Deployment/unprobed", *options)
     assert (answer.code, answer.json["verdict"]["result"]) == (0, "survived"), answer
     assert "chaosd.io/" not in answer.out
+
+
+@pytest.mark.timeout(300)
+def test_a_url_that_an_ingress_rewrites_to_the_health_check_earns_no_pass(laptop: Laptop) -> None:
+    probe = {"httpGet": {"path": "/", "port": scenarios.HTTP["containerPort"]}}
+    scenarios.service(laptop.cluster, "shop", "site")
+    laptop.deploy("site", container={"ports": [scenarios.HTTP], "readinessProbe": probe})
+    to_root = {"nginx.ingress.kubernetes.io/rewrite-target": "/"}
+    install(laptop.cluster, ingress(path="/healthz", service="site", notes=to_root))
+    options = ("--confirm", CONTEXT, "--url", f"{laptop.server.url}/healthz", "-o", "json")
+    answer = laptop.say("try", "shop/Deployment/site", *options)
+    assert answer.json["verdict"]["result"] == "recovered", answer
 
 
 def test_a_url_that_fails_beforehand_stops_it(laptop: Laptop) -> None:

@@ -26,6 +26,7 @@ from chaosd.measure.front_door.caller import Caller, explain_baseline_failure
 from chaosd.measure.front_door.door import NotChecked
 from chaosd.measure.front_door.entrances import REFRESH_SECONDS, Entrance, GivenUrl, ListedRoute
 from chaosd.measure.front_door.lag import Clues, Observed, count_tries, find_clues, judge_tries
+from chaosd.measure.front_door.listing import read_rewritten_paths
 from chaosd.measure.front_door.search import Search
 from chaosd.measure.service.destination import Destination, describe_read_failure
 from chaosd.measure.service.pod_as_written import read_patchable, read_pod_as_written
@@ -111,11 +112,16 @@ class DoorSamples:
             return
         door, is_url = found.door, plan.url is not None
         self._result = DoorResult(door.route, other=found.other_balancer, is_url=is_url)
-        if is_url and pod.is_health_check(door.path, is_url=True):
+        serving, paths = destination.serving, {door.path}
+        # The daemon calls no route that rewrites, but a person's URL may lead through one.
+        if is_url and serving.service:
+            paths |= read_rewritten_paths(api, pod.namespace, serving.service, door.path)
+        if is_url and any(pod.is_health_check(path, is_url=True) for path in paths):
             self._result = replace(self._result, is_health_check=True)
-        serving = destination.serving
         self.evicted = Evicted(pod, serving, read_patchable(api, pod))
-        self._is_readiness_path = is_readiness_path(door.path, pod, serving, is_url=is_url)
+        self._is_readiness_path = any(
+            is_readiness_path(path, pod, serving, is_url=is_url) for path in paths
+        )
         self._uids_before_kill = frozenset(entrance.refresh())
         # The search can take seconds, in which the kill or the consent may have ended.
         if self._stopped.is_set() or not entrance.is_permitted():

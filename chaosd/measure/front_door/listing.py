@@ -9,7 +9,7 @@ hint, and raises no error.
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from http import HTTPStatus
-from itertools import islice
+from itertools import chain, islice
 
 from chaosd.api_client.api import Api
 from chaosd.api_client.resources import HTTP_ROUTES, INGRESSES
@@ -17,6 +17,7 @@ from chaosd.calls import Answered, CallFailed
 from chaosd.ledger.request_path import quotable_path
 from chaosd.measure.front_door.objects import HttpRoute, Ingress
 from chaosd.measure.front_door.rules import Match, Rule, rules_of
+from chaosd.measure.service.containers import bare_path
 from chaosd.measure.service.ingress_ports import RoutedPort
 
 MAX_RULES = 5_000
@@ -48,6 +49,18 @@ def has_route(api: Api, namespace: str, services: Collection[str]) -> bool:
 def read_routed_ports(api: Api, namespace: str, services: Collection[str]) -> list[RoutedPort]:
     """List the Service, port, path and protocol of the first rules that lead to these Services."""
     return list(islice(_routed_ports(api, namespace, services), _MAX_ROUTED_PORTS))
+
+
+def read_rewritten_paths(api: Api, namespace: str, service: str, path: str) -> set[str]:
+    """Return what the routes to a Service probably rewrite ``path`` to, whatever their hosts."""
+    paths = set()
+    with suppress(CallFailed):  # the permission is optional
+        rules = chain.from_iterable(map(rules_of, list_routes(api, namespace)))
+        for rule in islice(rules, MAX_RULES):
+            is_own = any(backend.service == service for backend in rule.backends)
+            if is_own and (rewritten := rule.guess_rewritten(bare_path(path))):
+                paths.add(rewritten)
+    return paths
 
 
 def _routed_ports(api: Api, namespace: str, services: Collection[str]) -> Iterator[RoutedPort]:

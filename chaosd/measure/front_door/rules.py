@@ -37,6 +37,9 @@ _REROUTES = re.compile(
     r"|backend-path|pathmatcher"
 )
 """Parts of the names of annotations that can send a request elsewhere."""
+_REWRITES = re.compile(r"rewrite|middlewares|strip-path|backend-path|^transforms\.")
+"""Those of them that can change a request's path."""
+_REWRITE_TARGET = "nginx.ingress.kubernetes.io/rewrite-target"
 _SWITCHES = ("/use-regex", "/canary", "/strip-path", "/cookie-based-affinity")
 """The rerouting annotations that the value "false" turns off. To others, it is a name or a key."""
 _ORDERING = (
@@ -93,6 +96,8 @@ class Rule(Struct, frozen=True):
     """More hosts, from an annotation for AWS's load balancer (ALB). They come in no known order."""
     lacks_host: bool = False
     """Whether the Ingress's rule itself names no host. Only an ALB heeds ``added_hosts``."""
+    rewrites: bool = False
+    """Whether an annotation or a filter can change a request's path."""
 
     @property
     def kind(self) -> str:
@@ -127,6 +132,18 @@ class Rule(Struct, frozen=True):
         if self.match is Match.UNCLEAR:
             return _may_match_pattern(own_path, path.lower())
         return path.lower().startswith(own_path.rstrip("/"))
+
+    def guess_rewritten(self, path: str) -> str | None:
+        """Return the likely rewrite of ``path``; None if the rule doesn't rewrite it."""
+        if not (self.rewrites and self.may_match(path)):
+            return None
+        # Without a captured group, ingress-nginx sends all requests to the target.
+        target = self.source.annotations.get(_REWRITE_TARGET)
+        if target and "$" not in target:
+            return path if target == self.path else target
+        # Most rewrites remove the rule's own prefix.
+        prefix = re.split(r"[^\w/~.-]|\.[*+]", self.path, maxsplit=1)[0].rstrip("/")
+        return path[len(prefix) :] or "/"
 
 
 def _may_match_pattern(pattern: str, path: str) -> bool:
@@ -192,6 +209,7 @@ def _rules_of_ingress(ingress: Ingress) -> Iterator[Rule]:
     rerouting = next((key for key, name in names.items() if _REROUTES.search(name)), None)
     doubt = f"has the annotation {rerouting}" if rerouting else None
     reorders = any(key in names for key in _ORDERING)
+    rewrites = any(map(_REWRITES.search, names.values()))
     has_patterns = any(name in _AS_PATTERNS for name in names.values())
 
     def backends(backend: IngressBackend) -> tuple[Backend, ...]:
@@ -208,7 +226,10 @@ def _rules_of_ingress(ingress: Ingress) -> Iterator[Rule]:
             match = Match.UNCLEAR if has_patterns else _MATCHES.get(path.path_type, Match.UNCLEAR)
             if match is Match.UNCLEAR and path_text in _EVERYTHING:
                 path_text, match = "/", Match.PREFIX
-            yield Rule(ingress, hosts, path_text, match, backends(path.backend), doubt, reorders)
+            leads_to = backends(path.backend)
+            yield Rule(
+                ingress, hosts, path_text, match, leads_to, doubt, reorders, rewrites=rewrites
+            )
     if default := ingress.spec.default_backend:
         yield Rule(ingress, (), "/", Match.PREFIX, backends(default), doubt)
 
@@ -254,13 +275,23 @@ def _rules_of_http_route(route: HttpRoute) -> Iterator[Rule]:
             if (ref.group, ref.kind) == ("", "Service") and ref.weight
         )
         rerouting = _why_rerouted(rule)
+        rewrites = any(each.type == "URLRewrite" for each in rule.filters or ())
         # A rule without matches gets all requests.
         for match in rule.matches or (RouteMatch(),):
             is_narrowed = bool(match.headers or match.query_params or match.method != "GET")
             doubt = "also matches by header, query or method" if is_narrowed else rerouting
             kind = _MATCHES.get(match.path.type, Match.UNCLEAR)
             hosts, path = route.spec.hostnames or (), match.path.value
-            yield Rule(route, hosts, path, kind, backends, doubt, is_narrowed=is_narrowed)
+            yield Rule(
+                route,
+                hosts,
+                path,
+                kind,
+                backends,
+                doubt,
+                is_narrowed=is_narrowed,
+                rewrites=rewrites,
+            )
 
 
 def _why_rerouted(rule: RouteRule) -> str | None:

@@ -331,8 +331,8 @@ def suggest_url(
         return None
     for rule in rules:
         path = rule.path or "/"
-        # A health check can't pass a kill. A rewrite may turn the rule's own path into "/".
-        if is_probed(path) or (rule.doubt and is_probed("/")):
+        # A health check can't pass a kill.
+        if is_probed(path) or is_probed(rule.guess_rewritten(path) or path):
             continue
         # For a mere suggestion, a rewrite or an unclear path type is no obstacle.
         plain = Rule(rule.source, rule.hosts, rule.path, Match.PREFIX, rule.backends)

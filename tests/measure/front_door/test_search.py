@@ -11,6 +11,7 @@ from chaosd.daemon.explain import explain
 from chaosd.loading.load import load_text
 from chaosd.measure.front_door.door import parse_url
 from chaosd.measure.front_door.guard import may_connect
+from chaosd.measure.front_door.listing import read_rewritten_paths
 from chaosd.measure.front_door.search import suggest_url
 from chaosd.outputs.pages.page import text
 from tests.measure.front_door.routes import (
@@ -232,12 +233,38 @@ def test_a_list_that_means_too_much_or_nothing_is_an_error(addresses):
     assert load_text((file % addresses).encode(), {}).configuration is None
 
 
+TO_ROOT, TO_REST = ({f"{NGINX}rewrite-target": target} for target in ("/", "/$2"))
+STRIPS = {"traefik.ingress.kubernetes.io/router.middlewares": "shop-strip@kubernetescrd"}
+CAPTURES = ingress(path="/web(/|$)(.*)", type=VAGUE, notes=TO_REST)
+
+
+@named_rows(
+    ("source", "path", "rewritten"),
+    {
+        "a pattern": (CAPTURES, "/web/?a=1", {"/"}),
+        "a page below a pattern": (CAPTURES, "/web/cart", {"/cart"}),
+        "another path": (CAPTURES, "/shop", set()),
+        "one target for all": (ingress(path="/web", notes=TO_ROOT), "/web/cart", {"/"}),
+        "a target that changes nothing": (ingress(notes=TO_ROOT), "/cart", {"/cart"}),
+        "a middleware": (ingress(path="/web", notes=STRIPS), "/web", {"/"}),
+        "a filter": (route(path="/web", filters=[{"type": "URLRewrite"}]), "/web", {"/"}),
+        "no rewrite": (ingress(path="/web", notes={f"{NGINX}affinity": "cookie"}), "/web", set()),
+        "another Service": (ingress(path="/web", notes=TO_ROOT, service="cart"), "/web", set()),
+    },
+)
+def test_what_a_route_may_make_of_a_urls_path(source, path, rewritten):
+    api = shop(source).process().connection.api
+    assert read_rewritten_paths(api, "shop", "web", path) == rewritten
+
+
 def test_urls_for_people():
     api = shop(ingress(path="/api", type=VAGUE)).process().connection.api
     assert suggest_url(api, "shop", "web", lambda path: path == "/api/up") == f"{PLAIN}/api"
     assert suggest_url(api, "shop", "web", lambda path: path == "/api") is None
     root = shop(ingress()).process().connection.api
     assert suggest_url(root, "shop", "web", lambda path: path == "/") is None
+    stripped = shop(ingress(path="/web", notes=STRIPS)).process().connection.api
+    assert suggest_url(stripped, "shop", "web", lambda path: path == "/") is None
     assert suggest_url(api, "shop", "cart", lambda _: False) is None
     assert parse_url("HTTP://[::1]:81?a=1#b").url == "http://[::1]:81/?a=1"
     for url in (
