@@ -5,8 +5,6 @@ Prometheus, so it is only done for one named workload. Nothing is sent to that w
 """
 
 from contextlib import closing
-from ipaddress import ip_address
-from urllib.parse import urlsplit
 
 from msgspec import Struct
 
@@ -42,14 +40,14 @@ def explain_traffic(
     """Say what counts the requests of the workload ``subject``. A failed call is an answer too."""
     if server is None:
         return TrafficExplained(f"Not counted, because prometheus.url isn't set. {_UNSEEN}")
-    # Outside the pod, the configuration's host names and token files mean something else.
-    if connection.is_remote and not _is_loopback(server.url):
+    # Outside the pod, the configuration's addresses and token files mean something else.
+    if connection.is_remote:
         summary = f"From here, {_CANT_TELL}. Only its pod queries Prometheus."
         return TrafficExplained(summary, None, needs_pod=True)
     try:
         return _find_counters(connection, server, subject)
     except (CallFailed, InDoubtError) as error:
-        return TrafficExplained(f"{_CANT_TELL} ({error}).", None, connection.is_remote)
+        return TrafficExplained(f"{_CANT_TELL} ({error}).", None)
 
 
 def _find_counters(
@@ -83,12 +81,3 @@ def _describe_counter(counter: RequestCounter, service: str) -> str:
         return f"{found} Errors there can fail a kill, but calm traffic can't pass one."
     includes = "includes" if counter.sharing is Sharing.YES else "may include"
     return f"{found} That {includes} another Service's requests, so its errors can't fail a kill."
-
-
-def _is_loopback(url: str) -> bool:
-    """Whether a URL leads to this machine, as in a sandbox."""
-    host = urlsplit(url).hostname or ""
-    try:
-        return ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"

@@ -91,12 +91,11 @@ def test_a_list_of_workloads_needs_no_query():
     assert stub.requests == []
 
 
-def test_a_command_outside_the_pod_queries_only_loopback():
+def test_a_command_outside_the_pod_queries_nothing():
+    """Even loopback is another machine there, and a token's file is one of the user's own."""
     with Stub(counting("web")) as stub:
-        # This spelling would reach the stub, but is neither an address nor localhost.
-        elsewhere = explained(stub.url.replace("127.0.0.1", "127.1"), is_command=True)
-        assert stub.requests == []
-        assert explained(stub.url, is_command=True).real_traffic.counters == (METRIC,)
+        elsewhere = explained(stub.url, is_command=True)
+    assert stub.requests == []
     assert elsewhere.real_traffic.summary.startswith("From here, chaosd can't tell")
     assert elsewhere.has_unchecked
 
