@@ -27,6 +27,7 @@ from chaosd.cli.session import Session, poll
 from chaosd.cli.turn import MAX_REQUESTS, is_waiting_for_turn, seconds_for_turn, wait_for_turn
 from chaosd.evidence.assessment import Assessment, Caveat, assess_intent
 from chaosd.evidence.checks.failover import timed_seconds
+from chaosd.evidence.completeness import is_being_measured
 from chaosd.evidence.coverage import BlindSpot
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import CODES, Ending, KillResult
@@ -331,7 +332,8 @@ def run_for_verdict(
         session.print_change(as_document(wait.answer, state), state.account.headline, *details)
         intent = wait.answer.intent
         if not session.json and intent and (kill := whole_record(intent)):
-            for line in format_fates(kill, state.result, is_verbose):
+            is_measuring = is_being_measured(intent, session.clock.now())
+            for line in format_fates(kill, state.result, is_verbose, is_measuring=is_measuring):
                 write(f"  {line}")  # wrapping would break the table
     raise typer.Exit(INTERRUPTED if is_interrupted else state.ending.exit_code)
 

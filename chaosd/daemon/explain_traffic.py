@@ -16,7 +16,7 @@ from chaosd.kill.measurement_plan import Subject
 from chaosd.measure.service.destination import Destination
 from chaosd.measure.service.pod_as_written import read_pod_as_written
 from chaosd.measure.traffic.namesakes import Namesakes
-from chaosd.measure.traffic.prometheus import InDoubtError, RequestCounter, Sharing, Store
+from chaosd.measure.traffic.prometheus import RequestCounter, Sharing, Store
 
 _MAX_SECONDS = 5.0
 """How long all queries may take together. A person is waiting, and so are other questions."""
@@ -46,14 +46,14 @@ def explain_traffic(
         return TrafficExplained(summary, None, needs_pod=True)
     try:
         return _find_counters(connection, server, subject)
-    except (CallFailed, InDoubtError) as error:
+    except CallFailed as error:
         return TrafficExplained(f"{_CANT_TELL} ({error}).", None)
 
 
 def _find_counters(
     connection: Connection, server: Prometheus, subject: Subject
 ) -> TrafficExplained:
-    """Look up the workload's Service, and its counters. Raises CallFailed and InDoubtError."""
+    """Look up the workload's Service, and its counters. Raises CallFailed."""
     api, namespace = connection.api, subject.workload.namespace
     pod = read_pod_as_written(api, namespace, subject.pod)
     destination = Destination(api, subject, pod, connects=False)
@@ -79,5 +79,6 @@ def _describe_counter(counter: RequestCounter, service: str) -> str:
     found = f"{source.name} counts the requests to Service {service} ({source.metric})."
     if counter.sharing is Sharing.NO:
         return f"{found} Errors there can fail a kill, but calm traffic can't pass one."
-    includes = "includes" if counter.sharing is Sharing.YES else "may include"
-    return f"{found} That {includes} another Service's requests, so its errors can't fail a kill."
+    if counter.sharing is Sharing.YES:
+        return f"{found} That includes another Service's requests, so its kills are NOT MEASURED."
+    return f"{found} That may include another Service's requests, so its errors can't fail a kill."

@@ -12,6 +12,8 @@ measurements that are stored so far.
 
 from datetime import datetime, timedelta
 
+from msgspec.structs import replace
+
 from chaosd.evidence.assessment import assess_intent
 from chaosd.evidence.checks.base import STORE_TIME
 from chaosd.evidence.checks.table import check_types
@@ -82,6 +84,13 @@ def is_counting_traffic(intent: Intent, now: datetime) -> bool:
     return due is not None and now < due
 
 
+def without_due_counts(intent: Intent) -> Intent:
+    """Leave out the counts of real traffic that are awaited, to judge the other measurements."""
+    if not intent.shown.traffic_due:
+        return intent
+    return replace(intent, shown=replace(intent.shown, traffic={}))
+
+
 def is_complete(intent: Intent, now: datetime) -> bool:
     """Whether an intent was judged or closed, and no measurement of it is awaited."""
     decided_at = intent.verdict_at or intent.closed_at
@@ -120,7 +129,13 @@ def may_outcome_change(intent: Intent, now: datetime) -> bool:
     return is_missing and now < complete_by(intent)
 
 
+def is_being_measured(intent: Intent, now: datetime) -> bool:
+    """Whether the outcome of a kill may still change, or that of one of its workloads."""
+    # A drain has failed once one workload has, but the others still await their counts.
+    return may_outcome_change(intent, now) or is_counting_traffic(intent, now)
+
+
 def kills_being_measured(ledger: Ledger, now: datetime) -> frozenset[str]:
-    """Return the ids of the kills whose outcome may still change. The history doesn't tell."""
+    """Return the ids of the kills with an outcome that may change. The history doesn't tell."""
     intents = ledger.all_intents()
-    return frozenset(intent.id for intent in intents if may_outcome_change(intent, now))
+    return frozenset(intent.id for intent in intents if is_being_measured(intent, now))

@@ -26,7 +26,7 @@ def with_traffic_findings(shown: Shown, workload: str) -> Shown:
     counted = shown.traffic.get(workload)
     if counted is None:
         return shown
-    # The counts are still awaited. If another chaosd process has taken over, they never come.
+    # The counts are still awaited, or never came.
     if counted.due:
         return replace(shown, unknown=shown.unknown | {FAILS: words.NO_COUNTS})
     reading = judge_traffic(counted)

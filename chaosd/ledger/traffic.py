@@ -72,6 +72,8 @@ class SourceCounts(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The requests that began, if the others leave out those that their callers gave up on."""
     has_gap: bool = False
     """Whether a gateway restarted after the kill, or wasn't scraped to the end."""
+    is_unscraped: bool = False
+    """Whether that is so of the whole source, and not only of some of its proxies."""
     has_retries: bool = False
     """Whether the errors include attempts that the gateway retried."""
     lacks_unrouted: bool = False
@@ -79,7 +81,7 @@ class SourceCounts(Struct, frozen=True, rename="camel", omit_defaults=True):
     may_be_shared: bool = False
     """Whether chaosd couldn't read what would rule out that they include another Service's."""
     who: str = "users"
-    """Whose requests it sees."""
+    """Whose requests it sees: "users" for a gateway, "callers" for a mesh."""
     why: str | None = None
     """In a few words, why some or all of its figures are missing."""
 
@@ -87,6 +89,13 @@ class SourceCounts(Struct, frozen=True, rename="camel", omit_defaults=True):
     def usual_rate(self) -> float:
         """The requests per second before the kill."""
         return self.before.total / self.baseline if self.baseline else 0.0
+
+    @property
+    def is_incomplete(self) -> bool:
+        """Whether the counts have a gap that the next kill probably won't have."""
+        # A mesh counts in each caller's pod, and those come and go all the time. The victim itself
+        # may be one.
+        return self.is_unscraped or (self.has_gap and self.who == "users")
 
 
 class RealErrors(Struct, frozen=True, rename="camel", omit_defaults=True):

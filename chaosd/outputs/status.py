@@ -17,12 +17,12 @@ from msgspec.structs import replace
 from chaosd.config.model import Action, BudgetMode, Configuration, Policy, TargetKind
 from chaosd.duration import render
 from chaosd.evidence.assessment import Caveat, assess_intent
-from chaosd.evidence.completeness import is_complete, may_outcome_change
+from chaosd.evidence.completeness import is_complete, is_counting_traffic, may_outcome_change
 from chaosd.evidence.coverage import BlindSpot
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import CODES, KillResult, result_of_intent
 from chaosd.evidence.wording.account import Account, tell_intent, warn_of_unchecked_data
-from chaosd.evidence.wording.serving_summary import sum_up_serving
+from chaosd.evidence.wording.serving_summary import sum_up_serving, sum_up_while_counting
 from chaosd.history.kinds import shortfall_of
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.admission import Conditions, admit
@@ -143,7 +143,8 @@ class KillView(Struct, frozen=True, rename="camel"):
         is_judged = intent.verdict in (Verdict.RECOVERED, Verdict.NOT_RECOVERED)
         assessment = assess_intent(intent)
         if (is_judged or assessment.losses) and not (intent.dry_run or intent.is_abridged):
-            served, serving = sum_up_serving(intent)
+            is_counting = now and is_counting_traffic(intent, now)
+            served, serving = (sum_up_while_counting if is_counting else sum_up_serving)(intent)
         detail = shortfall_of(intent) or intent.detail
         is_measuring = bool(now and may_outcome_change(intent, now))
         kill_result = result_of_intent(intent, assessment, is_measuring=is_measuring)

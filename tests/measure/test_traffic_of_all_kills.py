@@ -1,5 +1,6 @@
 """Real traffic after kills that must cost errors, and of the workloads around the victim."""
 
+import math
 import time
 from collections.abc import Callable, Iterator
 from datetime import timedelta
@@ -478,9 +479,15 @@ def test_envoy_gateway_counts_a_route_of_any_name(server: Server, killed: float)
     assert level_of(read_traffic(shop, only(shop.scene).id)) is Level.HARM
 
 
-def test_a_prometheus_that_lost_its_data_gets_time_to_find_the_counters() -> None:
+@pytest.mark.parametrize("first_scrape", [990, math.inf], ids=["just scraped", "not yet"])
+def test_a_prometheus_that_lost_its_data_gets_time_to_find_the_counters(
+    first_scrape: float,
+) -> None:
+    """One that never scrapes anything, because it only has alerts, withholds no pass."""
+
     def answer(request: Request) -> bytes:
-        is_up = "count%28up%29" in request.path and float(request.path.split("time=")[-1]) > 990
+        asks_up = "count%28up%29" in request.path
+        is_up = asks_up and float(request.path.split("time=")[-1]) > first_scrape
         value = [{"metric": {}, "value": [1000, "1000"]}]
         result = value if is_up or "vector" in request.path else []
         return http({"status": "success", "data": {"resultType": "vector", "result": result}})
@@ -579,6 +586,20 @@ def test_the_next_leader_finishes_the_count(server: Server, killed: float) -> No
     shop.forget_waiting()
     shop.traffic = RealTraffic(shop.process.context, shop.process.connection.api, lambda do: do())
     assert level_of(read_traffic(shop, only(shop.scene).id)) is Level.HARM
+
+
+def test_a_try_that_hung_leaves_the_counts_of_another_leader() -> None:
+    def fail_late(_: Request) -> bytes:
+        shop.process.context.showed(only(shop.scene).id, Shown(traffic=finished))
+        return http(b"no healthy upstream", 503)
+
+    finished = {"shop/Deployment/quiet": counted(0)}
+    with Stub(fail_late) as stub:
+        shop = Shop(Server(url=stub.url, alerts="none"), time.time() - AFTER)
+        shop.forget_waiting()
+        shop.hit("quiet")
+        shop.run_queries()
+    assert only(shop.scene).shown.traffic == finished
 
 
 def test_real_errors_withdraw_the_pass_of_a_drained_workload(server: Server, killed: float) -> None:

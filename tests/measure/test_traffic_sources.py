@@ -162,6 +162,9 @@ SERIES: dict[str, Curve] = {
     nginx("restart", 200): lambda second: steady(second) if second < 30 else 10 * (second - 20),
     nginx("replaced", 200, ',instance="a"'): lambda second: steady(second) if second < 30 else None,
     nginx("replaced", 200, ',instance="b"'): steady,
+    istio("peers", 'instance="victim"'): lambda second: steady(second) if second < 30 else None,
+    istio("peers", 'instance="other"'): steady,
+    istio("mesh-unscraped", 'instance="a"'): lambda second: steady(second) if second < 30 else None,
     nginx("young", 200): lambda second: steady(second) if second > -100 else None,
     'envoy_http_downstream_rq_xx{envoy_response_code_class="5"}': burst,
 }
@@ -231,10 +234,29 @@ def test_a_prometheus_whose_data_begins_after_the_kill_leaves_a_gap(server: Serv
     assert counts.has_gap
 
 
+@pytest.mark.parametrize(
+    ("service", "is_incomplete"), [("peers", False), ("mesh-unscraped", True), ("replaced", True)]
+)
+def test_a_caller_that_leaves_a_mesh_withholds_no_pass(
+    server: Server, service: str, is_incomplete: bool
+) -> None:
+    """A workload whose pods call their own Service loses a caller in every kill."""
+    with closing(Client()) as client:
+        counters = Store(client, server, time.time() - KILLED).find_counters("shop", service)
+        store = Store(client, server, time.time() - KILLED - AFTER)
+        (counts,) = count_service(store, counters, Window())
+    assert (counts.has_gap, counts.is_incomplete) == (True, is_incomplete)
+
+
 def test_the_length_of_an_ingress_tells_whose_name_it_is() -> None:
     name = "shop-4-6-x-3-web-3-80-2@kubernetesingressnginx"
     assert is_traefik_name_of(name, "shop", "web", [])
     assert not is_traefik_name_of(NEW_LOOK_ALIKES[0], "shop", "web", [])
+
+
+@pytest.mark.parametrize("port", ['x"} or vector(1) #', ".*", "(", "\\", "{service}"])
+def test_a_port_name_from_an_edited_ledger_stays_text(server: Server, port: str) -> None:
+    assert FAILS in shown(server, "web", ports=[port]).passed
 
 
 def test_the_names_of_ports_tell_services_apart(server: Server) -> None:

@@ -10,6 +10,7 @@ from chaosd.evidence.fleet.report import Running, judge_workloads
 from chaosd.history.records import Kill
 from chaosd.ledger.ledger import UNKNOWN, Intent
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown, Weakness
+from chaosd.ledger.traffic import Counted
 from chaosd.outputs.logs.log import configure
 from chaosd.outputs.logs.reporter import Reporter
 from chaosd.outputs.metrics.metrics import Metrics
@@ -88,3 +89,14 @@ def test_the_log_has_the_service_check(check: ServiceCheck, served: str, level: 
     line = json.loads(stream.getvalue())
     assert (line["event"], line["served"], line["level"]) == ("showed", served, level)
     assert f"{check.failed or 'none'} of {check.tries} " in line["serving"]
+
+
+def test_the_log_says_whether_it_served_once_real_traffic_is_counted() -> None:
+    stream = io.StringIO()
+    logger = configure(lambda: START, stream=stream, root=logging.Logger("root"))  # noqa: LOG001
+    reporter = Reporter(Metrics("test"), logger, lambda: START)
+    for counted in (Counted(due=330), Counted()):
+        reporter.stepped(recovered(Shown(checks={WEB: KEPT}, traffic={WEB: counted})), "showed")
+    waiting, final = map(json.loads, stream.getvalue().splitlines())
+    assert (waiting.get("served"), final["served"]) == (None, "yes")
+    assert waiting["serving"] == final["serving"]

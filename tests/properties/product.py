@@ -38,7 +38,7 @@ from chaosd.ledger.ledger import Intent, Ledger, StepAction, Victim
 from chaosd.ledger.rules import note_shown
 from chaosd.ledger.shown import DoorResult, Shown
 from chaosd.ledger.store import decode, encode
-from chaosd.ledger.traffic import AFTER
+from chaosd.ledger.traffic import AFTER, AwaitedService, Counted
 from chaosd.ledger.witnessed import Baseline, Counters
 from chaosd.loading.load import load_text
 from chaosd.measure.callers.watch import CallerWatch
@@ -47,7 +47,7 @@ from chaosd.measure.front_door import lag as front_door
 from chaosd.measure.sampler import SAMPLERS, KillMeter
 from chaosd.measure.service.baseline import LONG_BASELINE
 from chaosd.measure.shutdown.stop_and_start import Sample
-from chaosd.measure.traffic.victim_errors import HitService, RealTraffic
+from chaosd.measure.traffic.victim_errors import RealTraffic, _Progress, read_intents
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
 from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.target import Scope
@@ -341,10 +341,13 @@ class _Kill:
             return Reply(200, {}, json.encode({"status": "success", "data": data}))
 
         client, server = SimpleNamespace(send=send), Prometheus(url="http://prometheus.invalid")
-        service, sampled_at = HitService(_KEY, "web", 0.0, pods=2), self.world.recovered_at
+        awaited = AwaitedService("web", 0.0, self.world.recovered_at)
+        self.showed(ID, Shown(traffic={WEB: Counted(pods=2, due=round(2 * now), awaited=awaited)}))
         self.history = SimpleNamespace(kills=lambda _: ())
-        api = SimpleNamespace(clock=SimpleNamespace(boot=lambda: now, real=float))
-        traffic = RealTraffic(self, api, _call)._count(ID, [service], client, server, sampled_at)
+        api = SimpleNamespace(clock=ServerClock(lambda: after(now), lambda: now))
+        counting, intent = RealTraffic(self, api, _call), read_intents(self)[ID]
+        targets = counting._find_targets(intent, _Progress(), client, server)
+        traffic = counting._count(intent, targets, client, server)
         self.showed(ID, Shown(traffic=traffic))
 
 

@@ -50,6 +50,6 @@ def _find_reason(counted: Counted) -> str | None:
     for counts in counted.sources:
         if counts.why:
             return counts.why
-        if counts.has_gap:
+        if counts.is_incomplete:
             return f"{counts.source} restarted, or Prometheus didn't scrape it after the kill"
     return "chaosd hasn't received Prometheus' counts" if counted.due else None

@@ -12,7 +12,12 @@ from msgspec import Struct
 
 from chaosd.evidence.assessment import Assessment, assess_intent
 from chaosd.evidence.checks.table import check_types
-from chaosd.evidence.completeness import complete_by, has_deciding_measurement, is_counting_traffic
+from chaosd.evidence.completeness import (
+    complete_by,
+    has_deciding_measurement,
+    is_counting_traffic,
+    without_due_counts,
+)
 from chaosd.evidence.result import KillResult, result_of_intent
 from chaosd.evidence.wording.account import Account, details_of, tell_intent
 from chaosd.history.records import whole_record
@@ -63,5 +68,5 @@ def conclude(intent: Intent, now: datetime, *, is_measured: bool = True) -> Conc
     is_measuring = is_missing and not is_final
     result = result_of_intent(intent, assessment, is_measuring=is_measuring)
     account = tell_intent(intent, is_measuring=is_measuring)
-    kill = whole_record(intent)
+    kill = whole_record(without_due_counts(intent) if is_counting_traffic(intent, now) else intent)
     return Conclusion(result, account, details_of(kill) if kill else (), is_final, assessment)

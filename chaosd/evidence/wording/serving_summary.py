@@ -13,6 +13,7 @@ from collections.abc import Collection
 
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.checks.table import checks_of, checks_of_intent
+from chaosd.evidence.completeness import without_due_counts
 from chaosd.evidence.lost_dependency import find_lost_dependency
 from chaosd.evidence.measurement import WORST_SERVED_FIRST, Measurement, weigh
 from chaosd.evidence.survival import find_other_cause, has_survived
@@ -25,6 +26,12 @@ from chaosd.ledger.failure_kind import Extent, FailureKind
 from chaosd.ledger.ledger import Intent, Verdict
 from chaosd.ledger.shown import Served
 from chaosd.text import several
+
+
+def sum_up_while_counting(intent: Intent) -> tuple[Served | None, str]:
+    """Sum up a kill that awaits its counts of real traffic. Only a failure is certain by then."""
+    served, text = sum_up_serving(without_due_counts(intent))
+    return served if served is Served.NO else None, text
 
 
 def sum_up_serving(intent: Intent) -> tuple[Served, str]:

@@ -104,6 +104,7 @@ def summarize(
         seconds=seconds,
         started=started,
         has_gap=timeline.has_gap,
+        is_unscraped=timeline.is_unscraped,
         has_retries=source.is_fallback,
         lacks_unrouted=source.lacks_unrouted,
         may_be_shared=counter.sharing is Sharing.UNKNOWN,

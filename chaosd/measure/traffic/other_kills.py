@@ -19,6 +19,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import TargetKind
 from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.completeness import without_due_counts
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.traffic_rule import Level, judge_traffic
 from chaosd.k8s.meta import WorkloadKey
@@ -74,8 +75,7 @@ def _may_have_caused_errors(other: Intent, intent: Intent, began: float, ended: 
         return False
     # Only a kill that should cost no errors, and was survived, is ruled out. Calm real traffic
     # wouldn't be enough: callers in the cluster bypass a gateway.
-    if other.shown.traffic_due:  # its counts come later than these, which is no sign of harm
-        other = replace(other, shown=replace(other.shown, traffic={}))
+    other = without_due_counts(other)  # they come later than these, which is no sign of harm
     return unavoidable_seconds(other) != 0 or assess_intent(other).outcome is not Outcome.SURVIVED
 
 

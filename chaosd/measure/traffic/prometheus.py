@@ -85,6 +85,8 @@ class Timeline(Struct, frozen=True):
     gave up on has this metric."""
     has_gap: bool = False
     """Whether a gateway restarted after the kill, or wasn't scraped to the end."""
+    is_unscraped: bool = False
+    """Whether that is so of the whole source, and not only of some of its proxies."""
 
 
 class Store:
@@ -192,9 +194,12 @@ class Store:
 
         requests = read_steps((source.metric, ""))
         errors = read_steps(*source.error_series)
-        has_gap = any(self._has_gap(counter, selector, after) for selector in counter.selectors)
+        selected = [self._series(source.metric, selector) for selector in counter.selectors]
+        margin = counter.scrape_seconds + STEP
+        is_unscraped = any(self._is_unscraped(series, after, margin) for series in selected)
+        has_gap = is_unscraped or any(self._has_lost_proxy(it, after, margin) for it in selected)
         started = read_steps((source.started, "")) if source.started else None
-        return Timeline(requests, errors, started, has_gap)
+        return Timeline(requests, errors, started, has_gap, is_unscraped)
 
     def _read_growth(
         self, source: Source, series: Sequence[str], seconds: float
@@ -210,21 +215,25 @@ class Store:
         for curve in result.curves:
             yield from ((at, _check_number(value)) for at, value in curve.points)
 
-    def _has_gap(self, counter: RequestCounter, selector: str, after: float) -> bool:
-        """Whether Prometheus may lack requests of the ``after`` seconds since the kill."""
-        series = self._series(counter.source.metric, selector)
-        margin = counter.scrape_seconds + STEP
-        # A gateway that restarts loses what it had counted since its last scrape.
+    def _has_lost_proxy(self, series: str, after: float, margin: float) -> bool:
+        """Whether a proxy restarted or left in the ``after`` seconds since the kill.
+
+        Any ``margin`` seconds have a scrape.
+        """
+        # A proxy that restarts loses what it had counted since its last scrape.
         restarted = f"resets({series}[{after + margin:.0f}s]) > 0"
         # So does one that was scraped since the kill, but no longer at the end.
         since_kill = f"count by (job, instance) (count_over_time({series}[{after + margin:.0f}s]))"
         at_end = f"count by (job, instance) (count_over_time({series}[{margin:.0f}s]))"
+        return bool(self._query(f"count({restarted} or ({since_kill} unless {at_end}))"))
+
+    def _is_unscraped(self, series: str, after: float, margin: float) -> bool:
+        """Whether all proxies lack the start or the end of the ``after`` seconds since the kill."""
         # If Prometheus itself was down, it may have no sample since the kill at all.
-        unscraped = f"absent_over_time({series}[{margin:.0f}s])"
+        absent = f"absent_over_time({series}[{margin:.0f}s])"
         # If it came back without its data, a counter's first sample doesn't say when it grew.
         forgotten = f"(count(up) unless count(up offset {after:.0f}s))"
-        gaps = (restarted, f"({since_kill} unless {at_end})", unscraped, forgotten)
-        return bool(self._query(f"count({' or '.join(gaps)})"))
+        return bool(self._query(f"count({absent} or {forgotten})"))
 
     def _check_cluster(self, source: Source, clusters: Sequence[Mapping[str, str]]) -> None:
         """Raise InDoubtError if a result may be from another cluster's Service of the same name.

@@ -203,8 +203,10 @@ class RealTraffic:
             progress.next_try = self._clock.boot() + pause
 
     def _store(self, intent: Intent, traffic: dict[str, Counted]) -> None:
-        # Afterwards, the result has been published without the counts, and must not change.
-        if is_counting_traffic(intent, self._clock.now()) and traffic != intent.shown.traffic:
+        # While a query hung, the time may have run out, or another leader may have finished. The
+        # result has then been published, and must not change.
+        newest = read_intents(self._process).get(intent.id, intent)
+        if is_counting_traffic(newest, self._clock.now()) and traffic != newest.shown.traffic:
             self._process.showed(intent.id, Shown(traffic=traffic))
 
     def _find_targets(
@@ -213,13 +215,7 @@ class RealTraffic:
         """Return the awaited Services that have counters; None if it is too early to tell."""
         age = self._seconds_since(intent, 0.0)
         now, at_kill = Store(client, server), Store(client, server, self._clock.real(age))
-        has_failed = any(counted.sources for counted in intent.shown.traffic.values())
-        # A Prometheus that has restarted without its data needs time to find the gateways again.
-        if not at_kill.has_targets and (has_failed or now.has_targets):
-            progress.empty_since = progress.empty_since or self._clock.boot()
-            if self._clock.boot() < progress.empty_since + MAX_SCRAPE_SECONDS:
-                return None
-        # One that was down for minutes has no recent samples, so ask as of the kill too.
+        # A Prometheus that was down for minutes has no recent samples, so ask as of the kill too.
         finders = [Namesakes(self._api, store) for store in (now, at_kill)]
         targets = []
         for name, counted in intent.shown.traffic.items():
@@ -233,6 +229,12 @@ class RealTraffic:
                 ):
                     targets.append(_Target(workload, service, counters))
                     break
+        # One that has restarted without its data needs time to find the gateways again. Until its
+        # first scrape, it can't be told from one that never scrapes, so that waits too.
+        if len(targets) < len(intent.shown.traffic) and not at_kill.has_targets:
+            progress.empty_since = progress.empty_since or self._clock.boot()
+            if self._clock.boot() < progress.empty_since + MAX_SCRAPE_SECONDS:
+                return None
         return targets
 
     def _seconds_since(self, intent: Intent, seconds_after_kill: float) -> float:

@@ -9,7 +9,7 @@ from structlog.types import FilteringBoundLogger
 from chaosd.evidence.node_outages import describe_outages
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.traffic_findings import with_traffic_findings
-from chaosd.evidence.wording.serving_summary import sum_up_serving
+from chaosd.evidence.wording.serving_summary import sum_up_serving, sum_up_while_counting
 from chaosd.kill.context import Context
 from chaosd.kill.log_events import IntentEvent, Operation, log_line_of
 from chaosd.ledger.ledger import Intent, Verdict
@@ -69,13 +69,16 @@ class Reporter:
     def stepped(self, intent: Intent, what: str, **fields: object) -> None:
         """Log an event in an intent's life. Identical lines are limited to one a minute."""
         step = _step_fields(intent) if what in _EVENTS_OF_A_STEP else {}
-        repeated = self._repeats.due((intent.id, what, str(fields), step.get("step")))
+        # The line that ends the wait for real traffic is no repeat: only it has `served`.
+        key = (intent.id, what, str(fields), step.get("step"), intent.shown.traffic_due)
+        repeated = self._repeats.due(key)
         if repeated is None:
             return
         is_warning = fields.get("verdict") == Verdict.NOT_RECOVERED or what == IntentEvent.DATA_LOST
         if what == IntentEvent.SHOWED:
-            served, serving = sum_up_serving(intent)
-            fields |= {"served": str(served), "serving": serving}
+            sum_up = sum_up_while_counting if intent.shown.traffic_due else sum_up_serving
+            served, serving = sum_up(intent)
+            fields |= {"served": str(served or ""), "serving": serving}
             unknown = with_traffic_findings(intent.shown, intent.workload).unknown
             fields |= {"unknown": dict(unknown)} if unknown and not intent.shown.traffic_due else {}
             is_warning = served is Served.NO

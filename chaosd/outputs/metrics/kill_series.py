@@ -10,7 +10,7 @@ from enum import StrEnum
 from msgspec.structs import replace
 
 from chaosd.evidence.assessment import Assessment, Caveat, assess
-from chaosd.evidence.completeness import may_outcome_change
+from chaosd.evidence.completeness import is_being_measured
 from chaosd.evidence.fleet.weekly_kills import list_checks_with_tries
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import CODES, KillResult, result_of_kill
@@ -185,7 +185,7 @@ def _outcome_labels(intent: Intent, kill: Kill, workload: str, now: datetime) ->
         if assessed and assessed.stayed_down and not assessed.has_lost_data:
             weakness = _missed_deadline(assessed)
         assessment = assessment.of_workload(workload)
-    result = result_of_kill(kill, assessment, is_measuring=may_outcome_change(intent, now))
+    result = result_of_kill(kill, assessment, is_measuring=is_being_measured(intent, now))
     no_verdict = Outcome.INCONCLUSIVE if kill.ended else Outcome.PENDING
     return {
         "verdict": UNCLEAR if kill.unclear else kill.verdict_of(workload) or str(no_verdict),

@@ -81,9 +81,12 @@ def _describe_daemons(kill: Kill) -> tuple[str, str]:
     return "stayed on the node", _STAYED
 
 
-def format_fates(kill: Kill, result: KillResult, is_whole: bool) -> list[str]:
+def format_fates(
+    kill: Kill, result: KillResult, is_whole: bool, *, is_measuring: bool = False
+) -> list[str]:
     """Return the workloads of a node's kill as the lines of a table; none for another kill."""
-    fates = list_workload_fates(kill, assess(kill), is_measuring=result is KillResult.PENDING)
+    is_measuring = is_measuring or result is KillResult.PENDING
+    fates = list_workload_fates(kill, assess(kill), is_measuring=is_measuring)
     shown = fates if is_whole else fates[:_MAX_ROWS]
     rows = [
         (

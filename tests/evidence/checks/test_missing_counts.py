@@ -6,11 +6,14 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.completeness import is_being_measured, may_outcome_change
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult
 from chaosd.evidence.wording.conclusion import conclude
 from chaosd.ledger.ledger import Intent
+from chaosd.ledger.shown import Bystanders, Served, ServiceCheck
 from chaosd.ledger.traffic import Counted, Requests, SourceCounts
+from chaosd.outputs.status import KillView
 from tests.evidence.every_kill import KILLS
 from tests.outputs.witness_stories import SOUND
 from tests.support.intents import WEB
@@ -52,3 +55,27 @@ def test_a_witness_does_not_make_up_for_missing_counts() -> None:
 
 def test_nothing_is_due_without_a_counter() -> None:
     assert assess_intent(with_traffic(Counted())).outcome is Outcome.SURVIVED
+
+
+def test_a_caller_that_left_a_mesh_withholds_no_pass() -> None:
+    counts = replace(CALM, who="callers", has_gap=True)
+    assert assess_intent(with_traffic(Counted((counts,)))).outcome is Outcome.SURVIVED
+
+
+@pytest.mark.parametrize(("seconds", "served"), [(329, None), (330, Served.NOT_MEASURED)])
+def test_counts_are_only_called_missing_once_their_time_is_up(
+    seconds: int, served: Served | None
+) -> None:
+    intent = with_traffic(Counted(due=330))
+    now = intent.reserved_at + timedelta(seconds=seconds)
+    view = KillView.of(intent, now)
+    assert view.served is served
+    for text in (view.serving, " ".join(conclude(intent, now).details)):
+        assert ("hasn't received" in text) is bool(served)
+
+
+def test_the_other_workloads_of_a_failed_kill_still_await_their_counts() -> None:
+    intent = with_traffic(Counted(due=330))
+    shown = replace(intent.shown, checks={WEB: ServiceCheck(Served.NO)}, bystanders=Bystanders())
+    intent, now = replace(intent, shown=shown), intent.reserved_at + timedelta(seconds=329)
+    assert (may_outcome_change(intent, now), is_being_measured(intent, now)) == (False, True)
