@@ -50,7 +50,8 @@ def test_a_missing_sleep_is_found_patched_and_confirmed_and_a_path_gives_a_pass(
         account = tell(records[-1])
         assert account.word == "recovered"
 
-        key, _, path = account.next_step.split()[-1].partition("=")
+        # Without an Ingress, chaosd knows no page, and names only the annotation.
+        key = account.next_step.split()[-1].removesuffix(".")
         with edit() as deployment:
-            deployment["metadata"]["annotations"][key] = path
+            deployment["metadata"]["annotations"][key] = "/menu"
         assert tell(kill_until(kills, has_served)[-1]).word == "survived"

@@ -64,7 +64,7 @@ def _pod_spec(service: Service) -> Json:
     else:
         main["readinessProbe"] = {"httpGet": {"path": "/ready", "port": _PORT}, "periodSeconds": 5}
     if READY_TOO_EARLY not in service.weaknesses:
-        main["startupProbe"] = {"httpGet": {"path": "/status", "port": _PORT}}
+        main["startupProbe"] = {"httpGet": {"path": "/started", "port": _PORT}}
     if DROPS_CONNECTIONS not in service.weaknesses:
         main["lifecycle"] = {"preStop": {"sleep": {"seconds": 10}}}
         spec["terminationGracePeriodSeconds"] = 40
