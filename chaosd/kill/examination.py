@@ -74,5 +74,10 @@ def is_lasting(reasons: Reasons) -> bool:
     """Whether each attempt will refuse a candidate, until somebody changes something."""
     codes = {reason.code for reason in reasons}
     # During a rollout, for example, a closed budget says nothing about tomorrow.
-    is_setup = not codes.isdisjoint(_OF_SETUP) and codes.isdisjoint(_IN_FLUX)
+    is_setup = not codes.isdisjoint(_OF_SETUP) and not is_in_flux(reasons)
     return is_setup or has_permanent(reasons) or not codes.isdisjoint(AWAITING_FIX)
+
+
+def is_in_flux(reasons: Reasons) -> bool:
+    """Whether a candidate is changing. Its examination ends there, and may miss lasting reasons."""
+    return any(reason.code in _IN_FLUX for reason in reasons)

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.kill.examination import is_lasting
+from chaosd.kill.examination import is_in_flux, is_lasting
 from chaosd.kill.survey import ReadCandidates, Surveyed, survey
 from chaosd.reasons import Reasons
 from chaosd.review.preview import Previewed
@@ -20,12 +20,14 @@ class Prospects(Struct, frozen=True):
     """The candidates that each attempt will refuse."""
     unchecked: int
     """How many count as eligible, although they were not examined."""
+    in_flux: int
+    """How many more are expected to become eligible, but can't be examined while they change."""
 
 
 def count_prospects(scope: Scope, target: Target, read: ReadCandidates) -> Prospects:
     """Count a policy's candidates as ``read`` yields them. Raises CallFailed."""
     refused: dict[str, Reasons] = {}
-    possible, unchecked = set[str](), set[str]()
+    possible, unchecked, in_flux = set[str](), set[str](), set[str]()
 
     def read_and_note(scope: Scope, target: Target) -> Iterator[Candidate]:
         for candidate in read(scope, target):
@@ -33,6 +35,8 @@ def count_prospects(scope: Scope, target: Target, read: ReadCandidates) -> Prosp
                 refused[candidate.key] = candidate.reasons
             else:
                 possible.add(candidate.key)
+                if is_in_flux(candidate.reasons):
+                    in_flux.add(candidate.key)
             is_confirmed = isinstance(candidate, Previewed) and not candidate.examined.reasons
             if not (candidate.reasons or is_confirmed):
                 unchecked.add(candidate.key)
@@ -41,4 +45,5 @@ def count_prospects(scope: Scope, target: Target, read: ReadCandidates) -> Prosp
     surveyed = survey(scope, target, read_and_note)
     rates = tuple(rate for rate in surveyed.rates if rate.workload not in refused)
     selected = min(surveyed.selected, len(possible))
-    return Prospects(replace(surveyed, selected=selected, rates=rates), refused, len(unchecked))
+    surveyed = replace(surveyed, selected=selected, rates=rates)
+    return Prospects(surveyed, refused, len(unchecked), len(in_flux))

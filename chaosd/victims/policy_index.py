@@ -115,15 +115,15 @@ class PolicyIndex:
 
     def _look_up(self, among: frozenset[Filter], workload: Workload) -> frozenset[Filter]:
         """Those policies that need no label value, or one that it or one of its pods has."""
-        found = among & self._unindexed
+        matching = among & self._unindexed
         labels = labels_of(workload)
         for key, by_value in self._by_label.items():
             if key in labels:
-                found |= among.intersection(by_value.get(labels[key], ()))
-            if not (self._by_key[key] & among) <= found:
+                matching |= among.intersection(by_value.get(labels[key], ()))
+            if not (self._by_key[key] & among) <= matching:
                 for of_pod in self._pod_labels.read(workload, key):
-                    found |= among.intersection(by_value.get(of_pod[key], ()))
-        return found
+                    matching |= among.intersection(by_value.get(of_pod[key], ()))
+        return matching
 
     def _find_exclusion(self, rules: Filter, workload: Workload) -> Code | None:
         """The first of a policy's other selectors that is sure to exclude a workload."""

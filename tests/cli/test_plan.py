@@ -147,6 +147,16 @@ def test_a_workload_that_each_attempt_refuses_is_not_planned(shop: Shop) -> None
     assert "would refuse them: shop/Deployment/api" in " ".join(answer.err.split())
 
 
+def test_the_plan_says_that_it_could_not_examine_a_workload_with_an_unready_pod(shop: Shop) -> None:
+    words = ("plan", config(shop.folder, MEAN), "--days", 30, "-o", "json")
+    assert "not examined" not in shop.say(*words).err
+    with shop.cluster.lock:
+        names = [pod["metadata"]["name"] for pod in shop.cluster.all("pods", "shop")]
+    pod = next(name for name in names if name.startswith("api-"))
+    scenarios.set_pod_ready(shop.cluster, "shop", pod, False)
+    assert "1 candidate not examined, so there may be fewer kills" in shop.say(*words).err
+
+
 def test_a_victim_that_hurts_others_is_not_planned_until_forgiven(
     shop: Shop,
 ) -> None:
