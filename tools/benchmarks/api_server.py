@@ -65,7 +65,7 @@ class ApiServer:
     """
 
     def __init__(self, stock: Stock, progress: Callable[[str], None], cache: Path) -> None:
-        self._stock = stock
+        self.stock = stock
         self._progress = progress
         self._store = cache / f"bench-{stock.deployments}"
         self._processes: dict[str, subprocess.Popen[bytes]] = {}
@@ -88,13 +88,13 @@ class ApiServer:
     def _fill(self) -> None:
         """Fill the store, unless a folder holds this very stock already."""
         marker = self._store / "filled"
-        wanted = fingerprint(self._stock)
+        wanted = fingerprint(self.stock)
         if marker.exists() and marker.read_text() == wanted:
             return
         shutil.rmtree(self._store, ignore_errors=True)
         self._store.mkdir(parents=True)
         etcd = self._start_etcd()
-        fill(etcd, self._stock, self._progress)
+        fill(etcd, self.stock, self._progress)
         # The writes made etcd's memory grow; a new process starts small.
         self._stop("etcd")
         marker.write_text(wanted)
@@ -168,11 +168,11 @@ class ApiServer:
             retry=NO_RETRIES,
         )
         wanted = {
-            DEPLOYMENTS: self._stock.deployments,
-            PODS: self._stock.pods,
-            NODES: self._stock.nodes,
-            BUDGETS: self._stock.deployments,
-            REPLICA_SETS: self._stock.replica_sets,
+            DEPLOYMENTS: self.stock.deployments,
+            PODS: self.stock.pods,
+            NODES: self.stock.nodes,
+            BUDGETS: self.stock.deployments,
+            REPLICA_SETS: self.stock.replica_sets,
         }
         for resource, count in wanted.items():
             self._progress(f"starting the API server: {count:,} {resource.plural}")

@@ -6,6 +6,10 @@ beyond its twin. An idle hour is extrapolated from the twin's few minutes.
 
 Both programs scan the cluster once when they start, so a start is all that the twin has used beyond
 idling. chaosd is ready before that scan ends, and its releases are also compared up to that point.
+chaosd repeats the scan hourly, which the few minutes don't show, so an hour includes it once more.
+
+With the selector, this checkout also runs with 20 and 100 policies. Each added one has a namespace
+and a long mean time between kills, so it seldom decides, but needs a survey every five minutes.
 
 On a busy machine, a survey of everything can outlast the time that an attempt has. That still
 counts as a decision, although it ends before its write to the ledger.
@@ -29,11 +33,27 @@ from tools.benchmarks.daemon import Daemon, zone_at_noon
 from tools.benchmarks.figures import Figure
 from tools.benchmarks.lab import Lab, Scale
 from tools.benchmarks.stock import BY_NAMESPACE, BY_POD, OptIn, Stock
+from tools.benchmarks.timing import Memory
 
 OURS = "this checkout"
 RELEASE = f"release {LATEST}"
-GOALS = {BY_POD: 1 / 2, BY_NAMESPACE: 1 / 5}
-"""A decision's share of the CPU time that chaoskube takes for one."""
+POLICIES = (20, 100)
+_DECISION = "a decision"
+_SHORT_RUN = "a start and three decisions"
+_HOUR = "an hour with six decisions"
+_MEMORY = "peak memory"
+GOALS = {
+    BY_POD: {_DECISION: 0.5, _SHORT_RUN: 1.5, _HOUR: 3.0, _MEMORY: 0.4},
+    BY_NAMESPACE: {_DECISION: 0.05, _SHORT_RUN: 0.1, _HOUR: 0.1},
+}
+"""As multiples of what chaoskube takes."""
+_TEAM_POLICY = """
+  - name: team-{number}
+    target: pod
+    action: evict
+    schedule: {{meanTimeBetweenKills: 2000d, minGap: 12h}}
+    select: {{namespaces: [{namespace}]}}
+"""
 _NEVER = "8760h"
 _SLACK_SECONDS = 120
 
@@ -44,6 +64,8 @@ class Contender(Protocol):
     def cpu_seconds(self) -> float: ...
 
     def decisions(self) -> int: ...
+
+    def memory(self) -> Memory: ...
 
 
 class Twins(NamedTuple):
@@ -68,12 +90,28 @@ class Reading(NamedTuple):
 
 
 class Costs(NamedTuple):
-    """CPU seconds."""
+    """CPU seconds, and the ``peak`` memory of the deciding twin in MiB."""
 
     start: float
     decision: float
     idle_hour: float
     ready: float | None = None
+    peak: float = 0.0
+
+    def by_label(self) -> dict[str, float]:
+        """Return the figures that are compared."""
+        is_chaoskube = self.ready is None
+        # chaoskube's first scan is a decision too.
+        short_run = self.start + (2 if is_chaoskube else 3) * self.decision
+        hourly_scan = 0.0 if self.ready is None else max(0.0, self.start - self.ready)
+        return {
+            "a start, with its first scan": self.start,
+            _DECISION: self.decision,
+            "an idle hour, extrapolated": self.idle_hour,
+            _SHORT_RUN: short_run,
+            _HOUR: self.idle_hour + hourly_scan + 6 * self.decision,
+            _MEMORY: self.peak,
+        }
 
 
 def measure(lab: Lab) -> Iterator[Figure]:
@@ -89,7 +127,6 @@ def compare(scale: Scale, server: ApiServer, progress: Callable[[str], None]) ->
     """Start all twins, and watch them until each has made its decisions."""
     released = check_out(LATEST, server.folder / LATEST, "chaosd")
     compile_dir(released, quiet=2)
-    sources = {OURS: ROOT, RELEASE: released}
     if not chaoskube.is_installed():
         print("LEFT OUT: the comparison with chaoskube, which is not on the PATH", file=sys.stderr)
     homes = iter(HOMES)
@@ -98,8 +135,12 @@ def compare(scale: Scale, server: ApiServer, progress: Callable[[str], None]) ->
     with ExitStack() as running:
         for way in GOALS:
             progress(f"starting: {way.name}")
-            for name, source in sources.items():
-                daemons = (_daemon(server, source, way, next(homes), it) for it in (every, _NEVER))
+            setups = {OURS: (ROOT, 1), RELEASE: (released, 1)}
+            if way is BY_POD:
+                setups |= {f"{OURS}, {count} policies": (ROOT, count) for count in POLICIES}
+            for name, (source, policies) in setups.items():
+                make = partial(_daemon, server, source, way, policies)
+                daemons = (make(next(homes), interval) for interval in (every, _NEVER))
                 deciding, idle = map(running.enter_context, daemons)
                 began = time.monotonic() - idle.seconds
                 twins[way, name] = Twins(deciding, idle, began, min(deciding.cpu, idle.cpu))
@@ -114,11 +155,16 @@ def compare(scale: Scale, server: ApiServer, progress: Callable[[str], None]) ->
         yield from figures(way, {name: cost for (of, name), cost in costs.items() if of is way})
 
 
-def _daemon(server: ApiServer, source: Path, way: OptIn, home: str, every: str) -> Daemon:
+def _daemon(
+    server: ApiServer, source: Path, way: OptIn, policies: int, home: str, every: str
+) -> Daemon:
     # Each has a seed of its own, which spreads their decisions over the interval.
     configuration = f"seed: {home}" + DAEMON.format(
         label=way.label, every=every, target="pod", action="evict", zone=zone_at_noon()
     )
+    for number in range(1, policies):
+        namespace = server.stock.namespace(number)
+        configuration += _TEAM_POLICY.format(number=number, namespace=namespace)
     environ = {**IMAGE, "PYTHONPATH": str(source), "PYTHONSAFEPATH": "1"}
     return Daemon(server.folder, server.kubeconfig, home, configuration, environ)
 
@@ -143,7 +189,7 @@ def _watch(
     return {
         key: split_costs(
             taken[0], taken[scale.versus_decisions], twins[key].began, twins[key].ready
-        )
+        )._replace(peak=twins[key].deciding.memory().peak)
         for key, taken in readings.items()
     }
 
@@ -160,17 +206,16 @@ def split_costs(first: Reading, last: Reading, began: float, ready: float | None
 def figures(way: OptIn, costs: Mapping[str, Costs]) -> Iterator[Figure]:
     """Compare each cost with chaoskube's, or else with this checkout's."""
     against = chaoskube.NAME if chaoskube.NAME in costs else OURS
-    parts = ("a start, with its first scan", "a decision", "an idle hour, extrapolated")
-    for index, what in enumerate(parts):
+    for what, baseline in costs[against].by_label().items():
         for name, cost in costs.items():
-            has_goal = (what, name, against) == ("a decision", OURS, chaoskube.NAME)
+            has_goal = (name, against) == (OURS, chaoskube.NAME)
             yield Figure(
                 f"{way.name}: {what}: {name}",
-                cost[:3][index],
-                "CPU s",
-                costs[against][:3][index],
+                cost.by_label()[what],
+                "MiB" if what == _MEMORY else "CPU s",
+                baseline,
                 against,
-                ratio_at_most=GOALS[way] if has_goal else None,
+                ratio_at_most=GOALS[way].get(what) if has_goal else None,
             )
     ours, released = costs[OURS].ready, costs[RELEASE].ready if RELEASE in costs else None
     if ours and released:

@@ -9,7 +9,7 @@ from tempfile import NamedTemporaryFile
 from typing import NamedTuple
 
 from tools.benchmarks.children import environment, until
-from tools.benchmarks.timing import cpu_seconds_of
+from tools.benchmarks.timing import Memory, cpu_seconds_of, memory_of
 
 NAME = "chaoskube"
 
@@ -23,6 +23,10 @@ class Chaoskube(NamedTuple):
     def cpu_seconds(self) -> float:
         """CPU seconds since its start."""
         return cpu_seconds_of(self.pid)
+
+    def memory(self) -> Memory:
+        """Return its current memory use."""
+        return memory_of(self.pid)
 
     def decisions(self) -> int:
         """Count the pods that it would have deleted."""

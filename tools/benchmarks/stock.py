@@ -69,6 +69,10 @@ class Stock(NamedTuple):
         """How many objects there are, each Deployment having one budget."""
         return 2 * self.deployments + self.replica_sets + self.pods + self.nodes + self.namespaces
 
+    def namespace(self, number: int) -> str:
+        """Return the namespace of the Deployment with this number."""
+        return _team(number % self.namespaces)
+
     def objects(self) -> Iterator[tuple[str, Json]]:
         """Every object, with its key below etcd's ``/registry/``."""
         for number in range(self.namespaces):
@@ -78,7 +82,7 @@ class Stock(NamedTuple):
             yield f"minions/node-{number}", _node(number)
         every = max(1, round(1 / self.opted_in))
         for number in range(self.deployments):
-            home = _team(number % self.namespaces)
+            home = self.namespace(number)
             # Each run of `every` has one that opts in, at a place that moves from run to run.
             # A fixed place would put them all into a few namespaces, which are cheaper to list.
             run, place = divmod(number, every)

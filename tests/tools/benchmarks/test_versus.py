@@ -13,13 +13,23 @@ def test_a_decision_costs_what_the_idle_twin_did_not_use():
     assert split_costs(first, last, began=40, ready=0.9) == pytest.approx(costs)
 
 
-@pytest.mark.parametrize(
-    ("other", "goals"),
-    [("chaoskube", {"by pod label: a decision: this checkout": False}), ("release", {})],
-)
-def test_only_our_decision_has_a_goal_and_only_beside_chaoskube(other, goals):
-    result = figures(BY_POD, {OURS: Costs(1, 0.3, 9), other: Costs(0.1, 0.5, 1)})
-    assert {it.what: it.met for it in result if it.met is not None} == goals
+def test_whole_processes_are_compared_with_chaoskube():
+    ours = Costs(start=1.2, decision=0.3, idle_hour=4, ready=1.0, peak=80)
+    theirs = Costs(start=0.6, decision=0.5, idle_hour=1, peak=250)
+    result = figures(BY_POD, {OURS: ours, "chaoskube": theirs})
+    assert {
+        it.what.split(": ")[1]: (round(it.ratio, 2), it.met) for it in result if it.met is not None
+    } == {
+        "a decision": (0.6, False),
+        "a start and three decisions": (1.31, True),  # 2.1 of 1.6: chaoskube's start is a decision
+        "an hour with six decisions": (1.5, True),  # 6 of 4, with one more scan
+        "peak memory": (0.32, True),
+    }
+
+
+def test_there_are_no_goals_without_chaoskube():
+    result = figures(BY_POD, {OURS: Costs(1, 0.3, 9), "release": Costs(0.1, 0.5, 1)})
+    assert {it.met for it in result} == {None}
 
 
 def test_the_time_until_ready_is_compared_with_the_release():
