@@ -1,13 +1,15 @@
 """Find the workloads that have opted in. Each list is read once, however many policies need it."""
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto
 from functools import partial
+from typing import NamedTuple
 
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.k8s.meta import PARTS, WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.seen import Seen
+from chaosd.k8s.selector import Requirement
 from chaosd.k8s.workloads import Workload, known_by_name
 from chaosd.reasons import Reason
 from chaosd.victims.consent import may_stop_abruptly
@@ -20,6 +22,9 @@ _MANY_NAMESPACES = 100
 _MANY_PLACES = 8
 """Policies that each name their own namespaces share cluster-wide lists above this number."""
 _MAX_REFUSALS = 5
+_NAME_LABELS = ("app.kubernetes.io/name", "app")
+_MAX_NAMES = 100
+"""In one selector. With more, a proxy may refuse the URL as too long."""
 
 
 class Lead(Enum):
@@ -38,6 +43,11 @@ class Lead(Enum):
 
 
 type Found = tuple[Workload, Lead]
+
+
+class _NameLabel(NamedTuple):
+    key: str
+    value: str
 
 
 class Search:
@@ -139,7 +149,7 @@ class Search:
         A kind that can be listed is read, in as few lists as possible, if one of its pods has the
         label. Of other kinds only the name is known.
         """
-        unread: dict[str, set[WorkloadKey]] = {}
+        unread: dict[str, dict[WorkloadKey, _NameLabel | None]] = {}
         for key, pod in self._with_workloads(pods):
             if key in unread.get(key.kind, ()) or key in self._seen:
                 continue
@@ -151,12 +161,32 @@ class Search:
                     known = (pod, pod.metadata) if key.kind == BARE else ()
                     yield known_by_name(key, *known), Lead.NAME if is_labelled else Lead.NAMESPACE
             elif is_labelled:
-                unread.setdefault(key.kind, set()).add(key)
-        for kind, keys in unread.items():
-            for place in self._namespaces_to_list({key.namespace for key in keys}):
-                for page in self._list_workloads(kind, place, ""):
-                    wanted = (workload for workload in page if workload.key in keys)
+                unread.setdefault(key.kind, {})[key] = _find_name_label(pod)
+        for kind, name_labels in unread.items():
+            for place, selector in self._choose_lists(name_labels):
+                for page in self._list_workloads(kind, place, selector):
+                    wanted = (workload for workload in page if workload.key in name_labels)
                     yield from self._unseen(wanted, Lead.POD)
+
+    def _choose_lists(
+        self, name_labels: Mapping[WorkloadKey, _NameLabel | None]
+    ) -> Iterator[tuple[str | None, str]]:
+        """Yield the namespace and selector of each list that it takes to see these workloads.
+
+        A workload nearly always has the name label of its pods, and a list by that leaves out the
+        rest of its namespace. Only those that weren't seen in such a list need a whole one.
+        """
+        places = self._namespaces_to_list({key.namespace for key in name_labels})
+        names: dict[tuple[str | None, str], set[str]] = {}
+        for key, label in name_labels.items():
+            if label:
+                place = None if places == [None] else key.namespace
+                names.setdefault((place, label.key), set()).add(label.value)
+        for (place, label_key), values in names.items():
+            if len(values) <= _MAX_NAMES:
+                yield place, str(Requirement(label_key, tuple(sorted(values))))
+        missed = {key.namespace for key in name_labels if key not in self._seen}
+        yield from ((place, "") for place in self._namespaces_to_list(missed))
 
     def _with_workloads(self, pods: Iterable[Pod]) -> Iterator[tuple[WorkloadKey, Pod]]:
         """The workloads of these pods, each with one or more of its pods.
@@ -186,6 +216,12 @@ class Search:
         """
         many = not self._is_namespaced and len(namespaces) > _MANY_NAMESPACES
         return [None] if many else sorted(namespaces)
+
+
+def _find_name_label(pod: Pod) -> _NameLabel | None:
+    """The conventional label with the name of a pod's application, if it has one."""
+    labels = pod.labels
+    return next((_NameLabel(key, labels[key]) for key in _NAME_LABELS if labels.get(key)), None)
 
 
 def _skip_replicas(pods: Iterable[Pod]) -> Iterator[Pod]:

@@ -1,5 +1,6 @@
 """One survey serves all policies, and nothing else waits for it."""
 
+import json
 from collections import Counter
 from datetime import timedelta
 from functools import partial
@@ -63,6 +64,8 @@ class Meter:
         reply = self.transport.send(method, path, *args)
         if "/namespaces/chaosd/" not in path:
             self.total.update(requests=1, bytes=len(reply.body))
+        if path.endswith("/deployments"):
+            self.total.update(deployments=len(json.loads(reply.body)["items"]))
         return reply
 
 
@@ -116,6 +119,29 @@ def test_the_start_lists_each_kind_once():
     surveyed = lists(Surveyor(leader.connection, leader.context).step)
     assert surveyed == {"namespaces": 1, "deployments": 1, "statefulsets": 1, "pods": 2}
     assert leader.context.work.surveys["p99"].counts == {"eligible": 1, "labelsNotSelected": 99}
+
+
+@pytest.mark.parametrize("unnamed", [(), ("app-3",)])
+def test_a_label_on_pods_costs_only_their_own_workloads(unnamed):
+    """A workload without its pods' name label is still found, in the list of its namespace."""
+
+    def fill(cluster):
+        for namespace in ("even", "odd"):
+            scenarios.namespace(cluster, namespace)
+        for number in range(20):
+            name, namespace = f"app-{number}", "odd" if number % 2 else "even"
+            pod_labels = {"chaosd.io/enabled": "true"} if number < 4 else {}
+            scenarios.deployment(cluster, namespace, name, 2, pod_labels=pod_labels)
+            with cluster.edit("deployments.apps", namespace, name) as item:
+                item["metadata"]["labels"] = {} if name in unnamed else {"app": name}
+
+    meter = Meter()
+    scene, leader = still(fill, policy(schedule=RARELY), through=meter)
+    (rates,) = survey_rates(scene.configuration, leader.context.targets, scene.now()).values()
+    assert sorted(rate.workload.rpartition("/")[2] for rate in rates) == [
+        f"app-{n}" for n in range(4)
+    ]
+    assert meter.total["deployments"] == 4 - len(unnamed) + 10 * len(unnamed)
 
 
 def relabel(scene, namespace, team):
