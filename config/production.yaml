@@ -1,4 +1,4 @@
-# A production cluster: rarely, in office hours, never in freezes and holidays, one at a time.
+# A production cluster: rarely, in office hours, never in blackouts or on holidays, one at a time.
 
 dryRun: false               # live; CHAOSD_DRY_RUN=true in the environment overrides it
 timezone: Europe/Berlin     # the time zone of all times below
@@ -16,8 +16,8 @@ windows:
     - name: office hours
       weekly: {days: Mon-Thu, from: "09:30", to: "16:00"}
   deny:                     # deny wins over allow
-    - name: year end        # first and last day are both included
-      dates: {first: 2026-12-18, last: 2027-01-04}
+    - name: year end        # both days are included; without a year, it repeats
+      dates: {first: 12-18, last: 01-04}
     - name: holidays        # public holidays of the state of Berlin
       holidays: {country: DE, subdivision: BE}
 

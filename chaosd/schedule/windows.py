@@ -375,6 +375,15 @@ class Windows:
     deny: tuple[Rule, ...] = ()
 
 
+def list_ended_blackouts(windows: Windows, now: datetime) -> Iterator[Dates | Period]:
+    """Yield the denials that are over, and don't repeat."""
+    for rule in windows.deny:
+        if isinstance(rule, Dates | Period) and rule.first.year != EACH_YEAR:
+            end = Period(rule.first, rule.last).end
+            if instant(end, ZoneInfo(windows.zone), earlier=False) <= now:
+                yield rule
+
+
 class Opening(Struct, frozen=True, rename="camel"):
     """Whether windows are open at an instant, why, and when that changes.
 

@@ -1,10 +1,13 @@
 """``chaosd check`` without a cluster."""
 
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from chaosd.loading.load import load, load_text
+from chaosd.schedule.windows import list_ended_blackouts
 from tests.cli.support import EXAMPLES, ROOT, chaosd, config
 from tests.notify.receivers import webhook
 
@@ -39,6 +42,47 @@ def test_every_example_is_valid(path: Path) -> None:
     assert chaosd("check", path).code == 0
     answer = chaosd("check", path, "--output", "json")
     assert (answer.code, answer.json) == (0, [])
+
+
+@pytest.mark.parametrize("path", EXAMPLES, ids=lambda path: path.name)
+def test_no_example_has_a_blackout_that_expires(path: Path) -> None:
+    configuration = load(path, {}).configuration
+    assert configuration
+    much_later = datetime(2199, 1, 1, tzinfo=UTC)
+    for owner in (configuration, *configuration.policies):
+        assert list(list_ended_blackouts(owner.windows, much_later)) == []
+
+
+@pytest.mark.parametrize(
+    ("dates", "warnings"),
+    [
+        ("{first: 2020-12-18, last: 2021-01-04}", 1),
+        ('{first: "2020-12-18 09:00", last: "2020-12-18 18:00"}', 1),
+        ('{first: "2020-12-18T09:00Z", last: "2020-12-18T18:00Z"}', 1),
+        ("{first: 2198-12-18, last: 2199-01-04}", 0),
+        ("{first: 12-18, last: 01-04}", 0),
+        ('{first: "01-01 00:00", last: "01-01 00:01"}', 0),
+    ],
+)
+@pytest.mark.parametrize("place", ["allow: always", "schedule: {every: 1h}"])
+def test_an_expired_blackout_is_named_once(
+    tmp_path: Path, place: str, dates: str, warnings: int
+) -> None:
+    """Whether it is global or a policy's own. The file stays valid."""
+    deny = f"deny: [{{name: sale, dates: {dates}}}]"
+    keys = deny if place.startswith("allow") else f"windows: {{{deny}}}"
+    answer = chaosd("check", config(tmp_path, GOOD.replace(place, f"{place}, {keys}")))
+    assert answer.code == 0
+    assert answer.err.count("the blackout 'sale' (") == answer.err.count("expired") == warnings
+
+
+def test_a_blackout_expires_when_its_last_local_day_is_over() -> None:
+    deny = "deny: [{dates: {first: 2027-01-01, last: 2027-01-04}}]"
+    text = GOOD.replace("always", f"always, {deny}") + "timezone: Asia/Tokyo"
+    configuration = load_text(text, {}).configuration
+    assert configuration
+    times = (datetime(2027, 1, 4, *clock, tzinfo=UTC) for clock in ((14, 59), (15, 0)))
+    assert [len([*list_ended_blackouts(configuration.windows, at)]) for at in times] == [0, 1]
 
 
 def test_a_valid_file_is_summed_up(tmp_path: Path) -> None:
