@@ -9,6 +9,7 @@
 #                                       temporary registry on loopback, and signs nothing
 #
 # REGISTRY and OWNER say where to publish; REGISTRY_USER and REGISTRY_PASSWORD sign in there.
+# On GitHub, the chart's alerts link to the runbooks of that tag.
 # IMAGE_DIGEST pins the image in the chart of `files`. On GitHub, `publish` has it as its output `digest`.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -77,6 +78,11 @@ package_chart() {
   cp -R deploy/chart "$copy"
   sed "s|^  repository: \"\"|  repository: \"$place/chaosd\"|" deploy/chart/values.yaml >"$copy/values.yaml"
   grep -qF "repository: \"$place/chaosd\"" "$copy/values.yaml" || fail "values.yaml has no empty image.repository"
+  if [ -n "${GITHUB_REPOSITORY:-}" ]; then
+    local runbooks=${GITHUB_SERVER_URL:?}/$GITHUB_REPOSITORY/blob/v$version/docs/runbooks
+    sed -i.bak "s|^  runbookUrl: \"\"|  runbookUrl: \"$runbooks\"|" "$copy/values.yaml"
+    rm "$copy/values.yaml.bak"
+  fi
   if [ -n "$2" ]; then
     require_digest "$2"
   else

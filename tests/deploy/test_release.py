@@ -103,6 +103,8 @@ def release(checkout: Path, *arguments: str, **variables: str) -> subprocess.Com
         **os.environ,
         "REGISTRY": "ghcr.io",
         "OWNER": "Acme",
+        "GITHUB_SERVER_URL": "https://git.example",
+        "GITHUB_REPOSITORY": "Acme/chaosd",
         "IMAGE_DIGEST": DIGEST,
         **variables,
     }
@@ -159,6 +161,12 @@ def test_the_manual_of_the_wheel_has_each_page_once_and_no_dead_link(released, t
 def render_released(helm, released, values):
     chart = released / f"chaosd-{VERSION}.tgz"
     return helm.run("template", "chaosd", str(chart), values=values)
+
+
+def test_the_released_alerts_link_to_the_runbooks_of_their_tag(helm, released):
+    rendered = render_released(helm, released, {"prometheusRule": {"enabled": True}})
+    folders = re.findall(r"runbook_url: (\S+)/Chaosd\w+\.md", rendered)
+    assert set(folders) == {f"https://git.example/Acme/chaosd/blob/v{VERSION}/docs/runbooks"}
 
 
 @pytest.mark.parametrize(
