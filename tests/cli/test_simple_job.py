@@ -49,6 +49,7 @@ def test_a_scheduled_kill_reaches_prometheus_and_the_dashboard(tmp_path: Path) -
         urls = (re.search(r"http://(\S+)/metrics", line) for line in sandbox.stdout)
         address = next(filter(None, urls))[1]
         settings = find_block("tutorial.md", "# prometheus.yaml").replace("localhost:8080", address)
+        (tmp_path / "deploy").symlink_to(ROOT / "deploy")  # for the file with the alerts
         with run_prometheus(yaml.safe_load(settings), tmp_path) as server:
             kills = find_block("tutorial.md", "sum by (namespace)").strip()
             [counted] = until(lambda: server.query(f"{kills} > 0"), kills, 240)

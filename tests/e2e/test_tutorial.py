@@ -4,6 +4,7 @@ import json
 import re
 import shlex
 import subprocess
+from functools import partial
 from pathlib import Path
 
 import yaml
@@ -18,7 +19,8 @@ from tests.tools.reference.blocks import read_blocks
 
 ROOT = Path(__file__).parents[2]
 WEB = Workload("web")
-DROPS = "dropsConnections"
+WEAKNESSES = {"dropsConnections", "readyTooEarly"}
+NGINX_OF_THE_PAGE = "nginx -g 'daemon off;'"
 NOT_RUN = ("text", "console", "promql")
 
 
@@ -47,10 +49,10 @@ class Tutorial:
     def attempt(self) -> None:
         """Go on to the next attempt, and repeat it while chaosd skips it."""
         self._advance_to("chaosd attempt")
-        self._repeat_until_success()
+        self._repeat_while_skipped()
 
     def kill_again(self) -> Json:
-        self._repeat_until_success()
+        self._repeat_while_skipped()
         return self.wait_for_verdict()
 
     def wait_for_verdict(self) -> Json:
@@ -59,7 +61,9 @@ class Tutorial:
         results = self._chaosd.wait_for_log("result reported", self._kills, result="killed")
         intent = results[-1]["intent"]
         self._chaosd.wait_for_log("showed", intent=intent)  # it comes seconds after the verdict
-        return self._chaosd.wait_for_verdict(intent)
+        verdict = partial(self._chaosd.wait_for_verdict, intent)
+        until(lambda: verdict()["killResult"] != "pending", "the result", PATIENCE)
+        return verdict()
 
     def _advance_to(self, command: str) -> None:
         while True:
@@ -74,8 +78,9 @@ class Tutorial:
                 return
             self._run()
 
-    def _repeat_until_success(self) -> None:
-        until(lambda: self._run(check=False).returncode == 0, self._script)
+    def _repeat_while_skipped(self) -> None:
+        """With --verdict, a kill that didn't pass exits 3 or 4."""
+        until(lambda: self._run(check=False).returncode in (0, 3, 4), self._script)
 
     def _run(self, *, check: bool = True) -> subprocess.CompletedProcess[str]:
         script = f"cd {shlex.quote(str(self._folder))}\n{self._script}"
@@ -100,18 +105,21 @@ class Tutorial:
             (deployment,) = (item for item in manifests if item["kind"] == "Deployment")
             pod = deployment["spec"]["template"]["spec"]
             pod["affinity"] = self._cluster.steady_affinity
-            pod["containers"][0].update(image=self._cluster.workload_image, command=list(NGINX))
+            container = pod["containers"][0]
+            *shell, script = container["command"]
+            assert NGINX_OF_THE_PAGE in script
+            command = [*shell, script.replace(NGINX_OF_THE_PAGE, shlex.join(NGINX))]
+            container.update(image=self._cluster.workload_image, command=command)
             text = yaml.safe_dump_all(manifests)
         (self._folder / name).write_text(text)
 
 
-def suggested_fixes(kill: Json) -> dict[str, str]:
-    weaknesses = kill.get("shown", {}).get("weaknesses", ())
-    return {weakness["code"]: weakness.get("remedy", "") for weakness in weaknesses}
+def weaknesses_of(kill: Json) -> set[str]:
+    return {weakness["code"] for weakness in kill.get("shown", {}).get("weaknesses", ())}
 
 
 def follow_the_schedule(tutorial: Tutorial, chaosd: Release, folder: Path) -> None:
-    """A kill that nobody asked for reaches the counter, and the dashboard's table."""
+    """A kill that nobody asked for reaches the counter and the dashboard, and the alert fires."""
     asked_for = len(chaosd.kills())
     tutorial.run_through("every: 1m")
     scheduled = tutorial.wait_for_verdict()["id"]
@@ -126,6 +134,8 @@ def follow_the_schedule(tutorial: Tutorial, chaosd: Release, folder: Path) -> No
             "the scheduled kill in the dashboard's table",
             PATIENCE,
         )
+        alert = 'ALERTS{alertname="ChaosdKillFailed", alertstate="firing", workload="web"}'
+        until(lambda: prometheus.query(alert), alert, PATIENCE)
 
 
 def test_the_tutorial_leads_from_the_installation_to_a_fixed_weakness(
@@ -145,25 +155,23 @@ def test_the_tutorial_leads_from_the_installation_to_a_fixed_weakness(
     chaosd.wait_for_log("loaded the configuration")
     tutorial.attempt()
     kill = tutorial.wait_for_verdict()
-    if DROPS not in suggested_fixes(kill):  # the page says to repeat the step on a busy node
+    if weaknesses_of(kill) != WEAKNESSES:  # the page says to repeat the step on a busy node
         kill = tutorial.kill_again()
-    assert kill["verdict"] == "recovered"
-    assert DROPS in suggested_fixes(kill)
-    until(lambda: "ChaosRecovered" in cluster.event_reasons(shop), "the Event of the verdict")
+    assert (kill["killResult"], weaknesses_of(kill)) == ("notSurvived", WEAKNESSES)
     report = tutorial.run_through("chaosd report")
-    assert all(word in report for word in ("ChaosKilled", "ChaosRecovered", "preStop:"))
+    assert "NOT SURVIVED" in report
 
     tutorial.run_through("--patch-file")
-    fix = (tmp_path / "fix.yaml").read_text()
-    assert yaml.safe_load(fix) == yaml.safe_load(suggested_fixes(kill)[DROPS])
+    _, *patch = (tmp_path / "fix.yaml").read_text().splitlines()
+    # The report's httpGet goes on with a header, and has quotes.
+    unquoted = report.replace('"', "")
+    assert [line for line in patch if line.strip().removesuffix("}") not in unquoted] == []
     cluster.pod_uids(shop, WEB)
     tutorial.attempt()
     kill = tutorial.wait_for_verdict()
-    assert kill["verdict"] == "recovered"
-    assert DROPS not in suggested_fixes(kill)
-    shown = kill["shown"]
-    assert DROPS in shown.get("passed", ()) or shown.get("blind"), shown
-    assert "preStop:" not in tutorial.run_through("chaosd report")
+    if kill["killResult"] == "notMeasured":  # a busy node again
+        kill = tutorial.kill_again()
+    assert (kill["killResult"], weaknesses_of(kill)) == ("survived", set())
 
     follow_the_schedule(tutorial, chaosd, tmp_path / "prometheus")
     tutorial.run_through("helm uninstall")

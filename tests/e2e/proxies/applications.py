@@ -103,7 +103,7 @@ class Application:
 
 
 class TutorialApplication:
-    """The tutorial's pod, with Debian's nginx."""
+    """The tutorial's pod, with Debian's nginx. It starts at once, and has a working probe."""
 
     scheme = "http"
     different_answers = 1
@@ -115,5 +115,6 @@ class TutorialApplication:
         deployment["metadata"] = service["metadata"] = {"name": name}
         pod = deployment["spec"]["template"]["spec"]
         pod["affinity"] = affinity
-        pod["containers"][0] |= {"image": image, "command": list(NGINX)}
+        probe = {"httpGet": {"path": "/", "port": "http"}, "periodSeconds": 2, "timeoutSeconds": 5}
+        pod["containers"][0] |= {"image": image, "command": list(NGINX), "readinessProbe": probe}
         return [deployment, service]
