@@ -898,7 +898,7 @@ class Code(OpenEnum):
     )
     NOTHING_TO_SHOW = ReasonFacts(
         code="nothingToShow",
-        predicate="can't get a verdict from this action",
+        predicate="can't get a clear result from this action",
         step="run `chaosd history WORKLOAD` to see what its last test lacked",
         meanings={
             Table.WORKLOAD: (

@@ -97,7 +97,7 @@ def _describe(checked: DryCheck) -> list[str]:
     if checked.why and checked.why != checked.problem:
         lines.append(as_sentence(checked.why))
     if checked.problem is None and checked.method is Method.PATH and checked.is_health_check:
-        lines.append("The path works, but a probe requests it too, so a kill is at best RECOVERED.")
+        lines.append("The path works, but it is a health check, so a kill is at best RECOVERED.")
     elif checked.problem is None and checked.method is Method.PATH:
         lines.append("The path works. Nothing was killed.")
     elif checked.problem is None:

@@ -127,7 +127,8 @@ def chaosd(
 
     Exit codes: 0 success, 1 failure, 2 invalid input.
 
-    `try` and `attempt --verdict` also exit 3 if the workload failed, and 4 if that is unknown.
+    `try` and `attempt --verdict` also exit 3 if the workload failed, and 4 if it neither
+    failed nor passed, as with the result RECOVERED.
     """
 
 

@@ -60,7 +60,7 @@ CHECKED_BY: dict[Basis, str] = {
     Basis.NOTHING: "its recovery alone",
     Basis.ENDPOINTS: "reading the Service's endpoints",
     Basis.CONNECTIONS: "test connections to the Service",
-    Basis.PROBE_PATH: "test requests for the probe's path",
+    Basis.PROBE_PATH: "test requests for the health check's path",
     Basis.PATH: "test requests for the path in chaosd.io/check-path",
     Basis.FAILOVER: "the time until there was a leader again",
     Basis.WITNESS: "its witness",

@@ -34,7 +34,7 @@ class Step(Enum):
         "name a path for HTTP test requests in the workload's annotation chaosd.io/check-path"
     )
     FIX_PATH = "name a working path in the annotation chaosd.io/check-path, and let chaosd call it"
-    OTHER_PATH = "name a path that no probe requests in chaosd.io/check-path"
+    OTHER_PATH = "name a path that no Kubernetes probe requests in chaosd.io/check-path"
     PATH_PAST_PROXY = (
         "name a path that the proxy passes on, without a login, in chaosd.io/check-path"
     )

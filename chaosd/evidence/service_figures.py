@@ -47,7 +47,7 @@ def describe_tries(check: ServiceCheck, *, in_full: bool = False) -> str:
     if path == "/":  # alone, it looks like punctuation
         path = "the path /"
     if check.method is Method.PROBE_PATH:
-        path = "the probe's path" if in_full else name_health_check(check)
+        path = "the health check's path" if in_full else name_health_check(check)
     if in_full:
         tries = f"{tries} for {path}" if path else tries
         return f"{tries} to {_name_service(check)}"

@@ -93,7 +93,7 @@ def describe_witness(witnessed: Witnessed, kind: FailureKind) -> str:
         return f"had {_describe_figures(witnessed, kind)}"
     if is_outage_too_long(witnessed, kind):
         return f"had {outage}"
-    return f"outcome not measured: {why}" + (f"; it had {outage}" if witnessed.outage else "")
+    return f"result not measured: {why}" + (f"; it had {outage}" if witnessed.outage else "")
 
 
 def describe_cost_to_witness(witnessed: Witnessed, kind: FailureKind) -> str:
@@ -110,7 +110,7 @@ def describe_cost_to_witness(witnessed: Witnessed, kind: FailureKind) -> str:
     if has_failed:
         return f"its {_WITNESS} saw {outage}"
     seen = f". The witness saw {name_outage(witnessed)}" if witnessed.outage else ""
-    return f"outcome not measured: {why.replace('witness', _WITNESS, 1)}{seen}"
+    return f"result not measured: {why.replace('witness', _WITNESS, 1)}{seen}"
 
 
 def _describe_figures(witnessed: Witnessed, kind: FailureKind) -> str:

@@ -146,9 +146,9 @@ TABLE: Mapping[str, Row] = {
     PAUSED_UNTIL: Row(
         Effect.RESTRICTS,
         _ANYWHERE,
-        "2026-12-24",
+        "2099-12-24",
         "Nothing is killed before this date in `timezone`, or a time such as"
-        " `2026-12-24T18:00:00Z`. Nodes take it as a label.",
+        " `2099-12-24T18:00:00Z`. Nodes take it as a label.",
         is_cumulative=True,
         is_for_namespaces=True,
     ),
@@ -191,7 +191,7 @@ TABLE: Mapping[str, Row] = {
         Effect.RESTRICTS,
         _ANYWHERE,
         "false",
-        "`false` turns off the [shutdown probe](fixes.md) and the Service check.",
+        "`false` turns off [the checks](result-reference.md#the-checks) that measure its kills.",
     ),
     CHECK_PATH: Row(
         Effect.INFORMS,

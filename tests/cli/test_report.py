@@ -41,9 +41,9 @@ def test_which_workloads_survive_failure(shop: Shop) -> None:
     assert max(map(len, lines)) <= 80
     rows = [line for line in lines if line.endswith((f"  {WEB}", f"  {API}"))]
     assert [row.partition("  ")[0] for row in rows] == [
-        "1 of 1",
+        "1 of 1 survived",
         "not measured",
-        "0 of 1",
+        "0 of 1 survived",
     ]
     caption = "Fix for what the eviction showed: Add a preStop sleep, so that the pod serves"
     caption += "\n    until traffic has moved away."

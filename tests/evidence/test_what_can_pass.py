@@ -227,7 +227,10 @@ def test_a_newly_named_path_earns_an_early_retest(checks, path, is_due, draw):
 
 @pytest.mark.parametrize(
     ("route_path", "ending"),
-    [(None, "and that no probe requests, in"), ("/orders", "check-path=/orders --overwrite")],
+    [
+        (None, "and that no Kubernetes probe requests, in"),
+        ("/orders", "check-path=/orders --overwrite"),
+    ],
 )
 def test_no_command_names_the_path_that_the_workload_has(route_path, ending):
     unready = replace(HEALTH, path="/", cause=CheckCause.READINESS_PATH, route_path=route_path)

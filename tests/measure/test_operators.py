@@ -159,7 +159,7 @@ def test_a_sibling_of_the_leader_is_a_follower() -> None:
 
 
 def test_the_leader_is_spared_while_its_sibling_is_down() -> None:
-    assert "its sibling hippo-instance1-q2wd" in refusal(measuring(crunchy(is_standby_down=True)))
+    assert "the instance hippo-instance1-q2wd" in refusal(measuring(crunchy(is_standby_down=True)))
 
 
 def test_two_siblings_that_both_lead_are_spared() -> None:

@@ -239,7 +239,7 @@ def test_failures_near_the_limit_hide_no_other_errors():
 def test_the_step_is_another_path_and_no_sleep():
     assert count_lost_at_stop(observe(4).with_senders(Senders(), [(KILL, 8)])) == 0
     steps = {spot.what: spot.step for spot in assess(judge(observe(4))).blind_spots}
-    assert "that no probe requests" in steps["error responses"]
+    assert "that no Kubernetes probe requests" in steps["error responses"]
     assert steps["error responses"] in tell(judge(observe(4), is_direct=False)).next_step
 
 

@@ -112,9 +112,10 @@ _KILLS = PanelInfo(
     width=16,
 )
 _VERDICTS_PANEL = PanelInfo(
-    "Verdicts",
-    "Whether the workloads recovered: recovered, notRecovered (by the deadline), inconclusive "
-    "(something else happened, such as a rollout) or forgiven (somebody stopped waiting).",
+    "Ready by the deadline",
+    "Whether the pods were Ready again in time, which isn't a pass: recovered, notRecovered, "
+    "inconclusive (something else happened, such as a rollout) or forgiven (somebody stopped "
+    "waiting).",
     width=8,
 )
 _POLICY_STATES = PanelInfo(

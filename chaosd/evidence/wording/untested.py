@@ -21,7 +21,9 @@ from chaosd.text import as_sentence
 
 _PAGE_STEPS: dict[str | None, str] = {
     Step.ADD_PATH.text(): f" in the workload's annotation {CHECK_PATH}.",
-    Step.OTHER_PATH.text(): f", and that no probe requests, in the annotation {CHECK_PATH}.",
+    Step.OTHER_PATH.text(): (
+        f", and that no Kubernetes probe requests, in the annotation {CHECK_PATH}."
+    ),
 }
 """How the request for a page ends, by its step, if chaosd knows no page to suggest."""
 

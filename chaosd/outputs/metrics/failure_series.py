@@ -23,7 +23,7 @@ MAX_AGE = timedelta(hours=1)
 """The alert in deploy/monitoring/alerts.yaml ends at the same age."""
 _FAILED_AT = Declared(
     f"chaosd_failed_kill_timestamp_seconds{{kill_id,{WORKLOAD},owner,policy,result}}",
-    "Unix time of the verdict, for each workload that failed a kill in the last hour and isn't"
+    "The time of the failure, for each workload that failed a kill in the last hour and isn't"
     " forgiven. A node has a series only if none of its workloads failed.",
 )
 DECLARED = (_FAILED_AT,)

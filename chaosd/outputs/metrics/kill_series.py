@@ -52,14 +52,14 @@ _KILL = f"{_ROW},primary,policy,action,victim,victim_node"
 _AT = Declared(
     f"chaosd_kill_timestamp_seconds{{{_KILL},target}}",
     "The time of a recent kill, for each workload that it hit. Its labels don't depend on the"
-    " outcome, so use it for annotations.",
+    " result, so use it for annotations.",
 )
 _OUTCOME = Declared(
     "chaosd_kill_outcome_timestamp_seconds"
     f"{{{_KILL},failure,pods,owner,verdict,state,outcome,weakness,problem,fix,"
     "result,cost,next_step}",
-    "The outcome of a recent kill. The value says when the labels were last known to be true, so"
-    " the highest one has the last outcome.",
+    "The result of a recent kill. The value says when the labels were last known to be true, so"
+    " the highest one is the latest.",
 )
 _RECOVERY = Declared(
     f"chaosd_kill_recovery_seconds{{{_ROW}}}",

@@ -426,7 +426,7 @@ COUNTED = (
     ),
     Declared(
         "chaosd_attempts_total{policy,target,result}",
-        "For your own queries: attempts by [their status](output.md#status-result-and-standing), or"
+        "For your own queries: attempts by [their end](output.md#results-and-other-fields), or"
         " skipped (nothing was tried), begun (more steps follow) or unknown (not settled yet).",
     ),
     Declared(
@@ -440,13 +440,12 @@ COUNTED = (
     ),
     Declared(
         "chaosd_kills_total{target,policy,namespace,action,result}",
-        "Kills by [their status](output.md#status-result-and-standing). The action is what was"
-        " done: drain, if the reboot or termination did not follow.",
+        "Kills by [whether they happened](output.md#results-and-other-fields). The action is what"
+        " was done: drain, if the reboot or termination did not follow.",
     ),
     Declared(
         "chaosd_verdicts_total{policy,verdict}",
-        "Killed workloads by [their verdict](output.md#status-result-and-standing): whether they"
-        " were Ready again by the deadline.",
+        "Killed workloads by whether they were Ready again by the deadline.",
     ),
     Declared(
         "chaosd_recovery_seconds{policy,namespace}",
@@ -457,7 +456,7 @@ COUNTED = (
     Declared(
         "chaosd_conclusions_total{policy,failure,outcome}",
         "For your own queries: freezes, cuts, and kills with a witness, of a leader or of several"
-        " pods, unless their verdict is inconclusive. A result that a late loss revises counts"
+        " pods, unless their recovery is inconclusive. A result that a late loss revises counts"
         " again.",
     ),
     Declared(

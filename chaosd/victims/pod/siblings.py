@@ -93,7 +93,7 @@ def pods_of(*workloads: WorkloadPods) -> list[Pod]:
 def sibling_reasons(siblings: Sequence[WorkloadPods]) -> Reasons:
     """A reason for each sibling that is not healthy, and so may be unable to take over."""
     return tuple(
-        Reason(Code.NOT_ALL_READY, f"its sibling {sibling.workload.name}: {reason.detail}")
+        Reason(Code.NOT_ALL_READY, f"the instance {sibling.workload.name}: {reason.detail}")
         for sibling in siblings
         if (reason := next(unhealthy_reasons(sibling.workload, pods=sibling.pods), None))
     )

@@ -68,5 +68,5 @@ def test_django_survives_by_requests_and_refuses_none(chaosd: Release) -> None:
 
     assert ask_counts(chaosd, "hkeys") == {"200"}
     assert (by_probe["result"], by_path["result"]) == ("recovered", "survived")
-    assert "requests for the probe's path" in by_probe["measuredBy"]
+    assert "requests for the health check's path" in by_probe["measuredBy"]
     assert "test requests for the path in chaosd.io/check-path" in by_path["measuredBy"]

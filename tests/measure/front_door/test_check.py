@@ -165,7 +165,7 @@ def unready(until, status=503, *, is_from_proxy=False):
 def test_the_readiness_path_accuses_nobody_while_the_pod_runs(status):
     record = kill(1, shown=showed(unready(8, status)))
     assert (assess(record).outcome, record.shown.weaknesses) == ("unmeasured", ())
-    assert "that no probe requests" in tell(record).next_step
+    assert "that no Kubernetes probe requests" in tell(record).next_step
 
 
 def test_the_readiness_path_counts_afterwards_or_as_a_proxys_error():

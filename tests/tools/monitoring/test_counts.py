@@ -82,7 +82,7 @@ def total(prometheus: Prometheus, place: str, start: datetime, end: datetime, **
     """Add up a panel's query, as Grafana sends it for a time range."""
     variables = {**time_range(start, end), "__interval": f"{STEP}s", **chosen}
     query = of_panel(place, DASHBOARD).asked_with(variables)
-    if place.startswith(("Kills A", "Verdicts", "Results over time")):
+    if place.startswith(("Kills A", "Ready by the deadline", "Results over time")):
         start, end = (at - timedelta(seconds=at.timestamp() % STEP) for at in (start, end))
     else:
         start = end
@@ -99,7 +99,7 @@ def counts_of(words: Counter[str]) -> Iterator[tuple[str, int]]:
     yield "Missed deadline A", 0
     if not words[PENDING]:
         yield "Recovered in time A", words.total()
-        yield "Verdicts A", words.total()
+        yield "Ready by the deadline A", words.total()
 
 
 @pytest.mark.parametrize("honor_labels", [True, False], ids=["honor_labels", "as on OpenShift"])
