@@ -30,14 +30,13 @@ def codes_in(cell: str) -> set[str]:
 
 
 def test_the_table_has_the_values_of_each_enum() -> None:
-    rows = rows_of("output.md", "| Word | Question | Values |")
-    rows += rows_of("output.md", "| Measurement | Question | Values |")
-    assert {word: codes_in(values) for word, _, values, _ in rows} == {
-        "status": set(Result),
-        "result": set(KillResult),
+    rows = rows_of("output.md", "| Field | Question | Values |")
+    assert {field.strip("`"): codes_in(values) for field, _, values, _ in rows} == {
+        "killResult": set(),  # it links to the table of results, which is tested below
+        "result": set(Result),
         "verdict": {verdict.word for verdict in Verdict},
         "served": set(Served),
-        "standing": set(ServiceStatus),
+        "status": set(ServiceStatus),
     }
 
 
@@ -67,8 +66,12 @@ def test_every_result_has_its_documented_codes() -> None:
 
 
 def test_every_ending_of_a_pipeline_is_documented() -> None:
-    rows = rows_of("output.md", "| Exit code | `outcome` | In JUnit |")
-    documented = {tuple(cell.strip("`") for cell in row[:3]) for row in rows if "`" in row[1]}
+    rows = rows_of("result-reference.md", "| Exit code | `verdict.outcome` | In JUnit |")
+    documented = {
+        (code.partition(",")[0], outcome, junit.strip("`"))
+        for code, outcomes, junit in rows
+        for outcome in codes_in(outcomes)
+    }
     endings = (row.choose_ending(is_strict=it) for row in CODES.values() for it in (True, False))
     assert documented == {
         (str(code), outcome, junit or "passed") for outcome, code, junit in endings

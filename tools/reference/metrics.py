@@ -52,8 +52,7 @@ series begin with their first event.
 ## All metrics
 
 chaosd also serves `process_*` and `python_*`. Timestamps are Unix time. If the configuration has a
-`cluster`, every series has it as a label. The number of series
-[has caps](#kills-and-workloads-by-name). A gauge has no series while there is nothing to measure,
+`cluster`, every series has it as a label. A gauge has no series while there is nothing to measure,
 or its value is unknown.
 
 With several replicas, take the `sum` of counters, because only one process counts each kill. Take
@@ -89,7 +88,7 @@ none of them. Scrape them with [`honor_labels: true`](monitoring.md#installation
 A kill has a row for each workload that it
 hit, so a team also finds the drain that evicted its pods. `primary="true"` selects one row for each
 kill. Dry runs, placebo runs and refused kills have no row. The labels of
-`chaosd_kill_outcome_timestamp_seconds` change as a kill goes on. This query gives the last outcome
+`chaosd_kill_outcome_timestamp_seconds` change as a kill goes on. This query gives the last result
 of each kill of a week:
 
 ```promql
@@ -121,15 +120,14 @@ _LABELS: dict[str, str] = {
     " kills also `node`, `etcd` and `controlplane`",
     "action": "{actions}",
     "result": "[the result of a kill](results.md#the-words): {kill_results} (only in the gauge)."
-    " In `chaosd_kills_total`, whether it happened: {results}; in `chaosd_attempts_total` also"
-    " `begun`, `unknown` and `skipped`",
+    " In `chaosd_kills_total` and `chaosd_attempts_total`, whether it happened: {results}",
     "cost": "the second line of a result: what happened; empty while it is pending",
     "next_step": "the title of the first fix, or else what would show more; may be empty",
     "reason": "[why nothing was killed](reasons.md); for candidates also `eligible`; of a silent"
     " policy also `refused` and `failed`",
     "victim_reason": "with `noCandidate`, the [reason](reasons.md) against the first victim drawn",
-    "verdict": "a [verdict](output.md#status-result-and-standing); of a recent kill also `pending`"
-    " and `{unclear}`",
+    "verdict": "[whether the pods came back](output.md#results-and-other-fields); of a recent kill"
+    " also `pending` and `{unclear}`",
     "source": "{sources}",
     "scope": "`all` (policies together) or `policy`",
     "limit": "`perHour`, `perDay`, `minGap`, `concurrent`",
@@ -156,7 +154,7 @@ _LABELS: dict[str, str] = {
     " if a [probe](probes.md) failed, else empty",
     "problem": "what was seen, in a sentence; a probe that failed comes first",
     "fix": "the suggested fix in one line, if there is one",
-    "status": "a service's [standing](output.md#status-result-and-standing). In `chaosd_workloads`:"
+    "status": "[as in the report](output.md#results-and-other-fields). In `chaosd_workloads`:"
     " `weak` for `needsFix`, `survived` for `passed`, and `unmeasured` for `unjudged`",
     "cause": "the code of a weakness; `notServed-crash` and so on for failed requests that no"
     " weakness explains",

@@ -19,7 +19,7 @@ def markdown() -> str:
 
 
 def _line(row: WeaknessFacts) -> str:
-    return f"| `{row.code}` | **{row.problem}.** {row.meaning} | [{row.fix}]({row.page}) |"
+    return f"| `{row.code}` | **[{row.problem}.]({row.page})** {row.meaning} |"
 
 
 def _codes(rows: Iterable[WeaknessFacts]) -> str:
