@@ -60,7 +60,7 @@ def blockers(
     survey = read_survey(reader, all_nodes=namespace is None)
     require_read(reader, *(resource.plural for resource in ESSENTIALS))
     outlook = forecast_upgrade(survey, ignore or ())
-    checked = count_checked(survey)
+    checked, skipped = count_checked(survey), list_skipped(survey)
     del survey  # the scan for fixes needs its memory
     shows_all = session.json or verbose
     wanted = outlook.blockers if shows_all else list_detailed(outlook)
@@ -68,7 +68,7 @@ def blockers(
     fixes = dict(zip(wanted, fixed, strict=True))
     outlook = structs.replace(outlook, blockers=tuple(fixes.get(it, it) for it in outlook.blockers))
     unread = reader.cluster.unread
-    answer = {"outlook": outlook, "checked": checked, "skipped": list_skipped(reader)}
+    answer = {"outlook": outlook, "checked": checked, "skipped": skipped}
     fields: Fields = {
         **answer,
         **list_sections(outlook),
@@ -80,7 +80,7 @@ def blockers(
         fields = choose_fitting("blockers.txt", reader.now(), "UTC", shorten(fields, outlook))
     document = {"source": source, **answer, "unread": unread}
     session.print_report(document, "blockers.txt", reader.now(), unread, **fields)
-    fail_if_strict(strict=strict, has_gaps=bool(unread))
+    fail_if_strict(strict=strict, has_gaps=bool(unread or skipped))
     if outlook.blockers:
         raise typer.Exit(EXIT_FAILURE)
 

@@ -14,10 +14,11 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.selector import Selector
 from chaosd.k8s.workloads import TemplateMeta
-from chaosd.risks.cluster import Cluster, Name, SelectorIndex, workload_of
+from chaosd.risks.cluster import Cluster, Name, workload_of
 from chaosd.risks.compactor import Compactor
 from chaosd.risks.objects import Budget, CronJob, Job, Role, ScaledObject, Service, Workload
 from chaosd.risks.pod_template import Template
+from chaosd.risks.selector_index import SelectorIndex
 from chaosd.risks.traits import pinned_node
 
 BARE_POD = "Pod"
@@ -67,12 +68,16 @@ class Census:
         self.sets: dict[WorkloadKey, list[PodSet]] = {}
         self.other_owners: set[WorkloadKey] = set()
         """Owners of running pods that were not read, and bare pods."""
+        self.crowded: set[str] = set()
+        """The namespaces in which selectors overlap too much to count all that they match."""
         self._behind: dict[Name, list[PodSet]] = {}
         self._under: dict[Name, list[PodSet]] = {}
         self._selected: dict[Name, list[PodSet]] = {}
         self._totals = Counter[Name]()
         self._covered = Counter[Name]()
         self._selectors = SelectorIndex[list[PodSet]]()
+        self._by_selectors: dict[tuple[WorkloadKey, *tuple[int, ...]], PodSet] = {}
+        """The sets that pods were added to, by workload and the IDs of what selects them."""
         self._last: tuple[WorkloadKey, Mapping[str, str], PodSet | None] | None = None
         self._compactor = Compactor(cluster.owner_keys)
         self._lend_templates()
@@ -155,9 +160,11 @@ class Census:
     def _find_set(self, key: WorkloadKey, pod: Pod) -> PodSet | None:
         services, budgets = self._selecting(key.namespace, pod.labels)
         siblings = self.sets.get(key, [])
-        for pods in siblings:
-            if pods.services == services and pods.budgets == budgets:
-                return pods
+        if siblings and (siblings[0].services, siblings[0].budgets) == (services, budgets):
+            return siblings[0]
+        identity = (key, *map(id, (*services, *budgets)))
+        if identity in self._by_selectors:
+            return self._by_selectors[identity]
         if siblings:
             workload = siblings[0].workload
             role = siblings[0].role
@@ -168,7 +175,8 @@ class Census:
         else:
             return None
         pods = PodSet(key, workload, role, services, budgets, pod.labels)
-        self.sets[key] = [*siblings, pods]
+        self._by_selectors[identity] = pods
+        self.sets.setdefault(key, []).append(pods)
         return pods
 
     def _selecting(
@@ -194,13 +202,24 @@ class Census:
                 elif len(sets) == 1 and key in self.cluster.workloads:
                     pods.count = self._fewest_pods(pods)
                 self._index(pods)
+        for index in (self.cluster.services, self.cluster.budgets, self._selectors):
+            self.crowded |= index.crowded
+        for namespace in sorted(self.crowded):
+            where = f"namespace {namespace}" if namespace else "these manifests"
+            self.cluster.unjudged.append(
+                f"In {where}, too many Services, budgets or workloads select the same pods, so most"
+                " rules were skipped. Narrow their selectors."
+            )
 
     def _drop_services_without_port(self) -> None:
         """A Service sends nothing to a pod that it selects, if the pod lacks its named ports.
 
         If no template has them, they may belong to a sidecar that is injected into every pod.
         """
-        every = [pods for sets in self.sets.values() for pods in sets]
+        crowded = self.cluster.services.crowded
+        every = [
+            it for key, sets in self.sets.items() if key.namespace not in crowded for it in sets
+        ]
         # Only a Service with several sets of pods can lose one.
         sizes = Counter(id(service) for pods in every for service in pods.services)
         every = [pods for pods in every if any(sizes[id(it)] > 1 for it in pods.services)]

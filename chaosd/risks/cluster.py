@@ -26,6 +26,7 @@ from chaosd.risks.objects import (
     Workload,
 )
 from chaosd.risks.pod_template import TemplateSpec
+from chaosd.risks.selector_index import SelectorIndex
 from chaosd.text import clipped
 
 Name = tuple[str, str]
@@ -47,37 +48,6 @@ MANAGER_LABELS = {
 """The label or annotation with which each manager marks its nodes."""
 _HASH_LABELS = {"pod-template-hash": "Deployment", ROLLOUT_HASH_LABEL: "Rollout"}
 """The label whose value ends a ReplicaSet's name, and the kind that owns such a ReplicaSet."""
-
-
-class SelectorIndex[T]:
-    """Objects that select pods (Services, budgets), indexed for lookup by a pod's labels."""
-
-    def __init__(self) -> None:
-        self._by_label: dict[tuple[str, str, str], list[tuple[Selector, T]]] = {}
-
-    def add(self, namespace: str, selector: Selector, item: T) -> None:
-        """Add ``item``, indexed by the rarest of the labels that its selector requires."""
-        choices = [
-            [(namespace, requirement.key, value) for value in requirement.values]
-            for requirement in selector.requirements
-            if requirement.values and not (requirement.negated or requirement.order)
-        ]
-        rarest = min(
-            choices,
-            key=lambda labels: sum(len(self._by_label.get(label, ())) for label in labels),
-            default=[(namespace, "", "")],
-        )
-        for label in rarest:
-            self._by_label.setdefault(label, []).append((selector, item))
-
-    def of(self, namespace: str, labels: Mapping[str, str]) -> tuple[T, ...]:
-        """Every item that selects a pod with these labels."""
-        items = []
-        for key, value in (("", ""), *labels.items()):
-            for selector, item in self._by_label.get((namespace, key, value), ()):
-                if selector.matches(labels):
-                    items.append(item)
-        return tuple(items)
 
 
 class NodeSummary(Struct, frozen=True):
@@ -191,7 +161,7 @@ class Cluster(Struct, kw_only=True):
         """Add a Service. Raises ValueError if its selector is invalid."""
         self.services_by_name[service.namespace, service.name] = service
         if (selector := self.parse_selector(service.label_selector)) is not None:
-            self.services.add(service.namespace, selector, service)
+            self.services.add(service.namespace, selector, service, len(service.ports) or 1)
 
     def add_budget(self, budget: Budget) -> None:
         """Add a PodDisruptionBudget."""

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Mapping
+from datetime import datetime
 from enum import Enum, auto
 from functools import lru_cache
 from typing import Any, ClassVar, override
@@ -260,6 +261,12 @@ class Budget(k8s_budgets.Budget, frozen=True, gc=True, dict=True):
     def needs_scale(self) -> bool:
         """Whether Kubernetes asks the owners of its pods how many there should be."""
         return self.spec.max_unavailable is not None or isinstance(self.spec.min_available, str)
+
+    @property
+    def closed_since(self) -> datetime | None:
+        """Since when its status has allowed no eviction."""
+        condition = find_condition(self.status.conditions, "DisruptionAllowed")
+        return condition.last_transition_time if condition.status == "False" else None
 
     def allowed_evictions(self, pods: int) -> int:
         """How many of so many healthy pods may be evicted. With neither limit, none may."""

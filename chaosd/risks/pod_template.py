@@ -110,13 +110,15 @@ class Container(Record, frozen=True):
     def command_line(self) -> tuple[str, ...]:
         return (*(self.command or ()), *(self.args or ()))
 
+    @property
+    def tcp_ports(self) -> dict[int | str, int]:
+        """The numbers of its TCP ports, by number and by name."""
+        ports = (it for it in reversed(self.ports or ()) if it.protocol in ("", "TCP"))
+        return {key: it.container_port for it in ports for key in (it.container_port, it.name)}
+
     def port(self, name_or_number: int | str) -> int | None:
         """Look up a TCP port by number or name; None if the container doesn't declare it."""
-        for port in self.ports or ():
-            is_tcp = port.protocol in ("", "TCP")
-            if is_tcp and name_or_number in (port.container_port, port.name):
-                return port.container_port
-        return None
+        return self.tcp_ports.get(name_or_number)
 
 
 class HostPath(Record, frozen=True):

@@ -16,8 +16,8 @@ from chaosd.k8s.workloads import Workload
 from chaosd.kill.expectation import weekly_kills
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.reasons import Reasons, Spared
-from chaosd.risks.cluster import SelectorIndex
 from chaosd.risks.scan import Reader
+from chaosd.risks.selector_index import SelectorIndex
 from chaosd.victims.consent import template_reasons
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.opt_in import NO_LABELS, OptInState

@@ -235,8 +235,8 @@ def _match_election_variable(name: str) -> re.Match[str] | None:
 def containers_behind(spec: TemplateSpec, service: Service) -> Sequence[Container]:
     """The containers that declare a port of this Service, or all of them if none does."""
     containers = spec.containers or ()
-    targets = [port.target for port in service.ports]
-    return [it for it in containers if any(map(it.port, targets))] or containers
+    targets = {port.target for port in service.ports}
+    return [it for it in containers if not targets.isdisjoint(it.tcp_ports)] or containers
 
 
 def doubt_about_second_pod(
@@ -262,8 +262,9 @@ def doubt_about_second_pod(
     if exporter := _find_exporter(spec.containers, behind):
         return f"a second {exporter.image_name} may report every metric twice"
     fronts = _find_fronts(spec.containers, behind)
+    ports = [port.target for port in service.ports if port.target in _STORE_PORTS]
     for _, container in spec.serving_containers():
-        targets = [port.target for port in service.ports] if container in behind else []
+        targets = ports if container in behind else []
         is_store_elsewhere = container.image_name in _STORE_PROXIES and container not in fronts
         of_store = None if is_store_elsewhere else _sign_of_store(container, targets)
         if doubt := of_store or _doubt_about(container, spec):

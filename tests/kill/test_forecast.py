@@ -5,7 +5,6 @@ import tracemalloc
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from itertools import groupby, islice
-from types import FrameType
 from typing import NamedTuple
 
 import msgspec
@@ -41,6 +40,7 @@ from tests.ledger.ledgers import (
     led,
     policy,
 )
+from tests.support.work import count_calls
 
 SEED = "5f6c1a3e"
 OFFICE = Windows("UTC", ((Weekly(frozenset(range(5)), 9 * 3600, 17 * 3600),),))
@@ -182,17 +182,8 @@ def test_a_forecast_is_the_same_every_time(case: Case) -> None:
 
 def calls_of(kills: Iterator[PlannedKill], number: int) -> int:
     """How many calls of functions it takes to find so many more kills."""
-    calls = 0
-
-    def count(frame: FrameType, event: str, arg: object) -> None:
-        nonlocal calls
-        calls += 1
-
-    sys.setprofile(count)
-    try:
-        assert len(list(islice(kills, number))) == number
-    finally:
-        sys.setprofile(None)
+    calls, found = count_calls(lambda: list(islice(kills, number)))
+    assert len(found) == number
     return calls
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from chaosd.k8s.selector import Selector
-from chaosd.risks.cluster import SelectorIndex
+from chaosd.risks.selector_index import SelectorIndex
 
 
 @pytest.mark.parametrize("text", ["n=2", "n!=2", "n in (1,2)", "n", "!n", "n>1", "n<2"])

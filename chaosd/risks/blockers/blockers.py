@@ -12,6 +12,7 @@ from msgspec import Struct, structs
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.risks.blockers.drain import Survey, WorkloadPods
 from chaosd.risks.blockers.obstacles import (
+    BudgetAnswers,
     Case,
     Explanation,
     blocked_nodes,
@@ -164,9 +165,10 @@ def _list_obstacles(survey: Survey) -> Iterator[tuple[Blocker, bool]]:
         explanation = explain_protected_node()
         blocker = _build_blocker(key, (owner, source), Cause.DO_NOT_DISRUPT, explanation, [node])
         yield structs.replace(blocker, pods=0), True
+    answers = BudgetAnswers(survey)
     for key, pods in survey.workloads.items():
         for obstacle, held in pods.held.items():
-            case = Case(survey, key, obstacle, held)
+            case = Case(survey, key, obstacle, held, answers)
             if not (nodes := blocked_nodes(case)):
                 continue
             explanation = explain(case)

@@ -15,9 +15,10 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Phase, Pod, PodSpec
 from chaosd.k8s.scheduling import CORDON, are_tolerated
 from chaosd.risks.blockers.record import Cause
-from chaosd.risks.cluster import HOSTNAME, KARPENTER, Cluster, SelectorIndex, workload_of
+from chaosd.risks.cluster import HOSTNAME, KARPENTER, Cluster, workload_of
 from chaosd.risks.objects import Budget
 from chaosd.risks.pod_template import Affinity, TemplateSpec
+from chaosd.risks.selector_index import SelectorIndex
 from chaosd.text import clipped, listed
 from chaosd.victims.budgets import budget_reasons, is_charged
 

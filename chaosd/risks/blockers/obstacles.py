@@ -1,24 +1,26 @@
 """Explains each obstacle to a drain: whom it stops, for how long, and what to do about it."""
 
-from datetime import datetime, timedelta
+from datetime import timedelta
+from functools import cache, partial
 from typing import NamedTuple
 
 from msgspec import Struct
 
 from chaosd.k8s.karpenter import DO_NOT_DISRUPT
-from chaosd.k8s.meta import WorkloadKey, find_condition
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.risks.advice import format_span
 from chaosd.risks.blockers.drain import CoveredPods, HeldPods, Obstacle, Survey
 from chaosd.risks.blockers.record import Cause, Drainer
 from chaosd.risks.cluster import KARPENTER
 from chaosd.risks.objects import Budget
 from chaosd.risks.operators import Operator, operator_of
-from chaosd.text import clipped, several
+from chaosd.text import clipped, listed, several
 
 _PERMANENT_AFTER = timedelta(days=1)
 """What hasn't cleared for this long won't clear during the upgrade either."""
 _NO_SCALE = "does not implement the scale subresource"
 _SCALABLE_KINDS = ("Deployment", "StatefulSet", "ReplicaSet", "Rollout", "DeploymentConfig")
+_MAX_JOINED_NAMES = 5
 _BYPASS_BUDGETS = "kubectl drain --disable-eviction, which ignores all budgets"
 _KARPENTER_DEADLINE = "a terminationGracePeriod in the NodePool"
 
@@ -33,6 +35,14 @@ class Explanation(Struct, frozen=True):
     check: str | None = None
 
 
+class BudgetAnswers:
+    """What all workloads under a budget ask about it, worked out once."""
+
+    def __init__(self, survey: Survey) -> None:
+        self.freed_node = cache(partial(_freed_node, survey))
+        self.can_ever_allow = cache(partial(_can_ever_allow, survey))
+
+
 class Case(NamedTuple):
     """The pods of one workload at one obstacle."""
 
@@ -40,6 +50,7 @@ class Case(NamedTuple):
     key: WorkloadKey
     obstacle: Obstacle
     held: HeldPods
+    answers: BudgetAnswers
 
 
 def explain(case: Case) -> Explanation:
@@ -65,7 +76,7 @@ def blocked_nodes(case: Case) -> list[str]:
     the budget is still on their node. kubectl evicts a node's pods all at once, in any order.
     """
     if case.obstacle.cause == Cause.BUDGET:
-        freed = _freed_node(case.survey, case.obstacle.budgets[0])
+        freed = case.answers.freed_node(case.obstacle.budgets[0])
         return [node for node in case.held.nodes if node != freed]
     if case.obstacle.cause != Cause.NO_REPLACEMENT:
         return case.held.nodes
@@ -92,7 +103,7 @@ def _freed_node(survey: Survey, covered: CoveredPods) -> str | None:
 def _explain_budget(case: Case) -> Explanation:
     (covered,) = case.obstacle.budgets
     budget = covered.budget
-    since = _no_disruption_since(budget)
+    since = budget.closed_since
     ago = f", for {format_span(case.survey.now - since)}" if since else ""
     is_old = since is not None and case.survey.now - since > _PERMANENT_AFTER
     if budget.sync_failed:
@@ -104,7 +115,7 @@ def _explain_budget(case: Case) -> Explanation:
         )
     if budget.stale:
         return Explanation(f"Kubernetes has not processed the last change of budget {budget.name}")
-    if not _can_ever_allow(case.survey, covered):
+    if not case.answers.can_ever_allow(covered):
         return _explain_operator(case, budget) or Explanation(
             f"budget {budget.name} never allows an eviction{ago}",
             always=True,
@@ -121,11 +132,6 @@ def _explain_budget(case: Case) -> Explanation:
         always=is_old,
         check="Find out why the other pods are missing or not Ready.",
     )
-
-
-def _no_disruption_since(budget: Budget) -> datetime | None:
-    condition = find_condition(budget.status.conditions, "DisruptionAllowed")
-    return condition.last_transition_time if condition.status == "False" else None
 
 
 def _can_ever_allow(survey: Survey, covered: CoveredPods) -> bool:
@@ -193,9 +199,10 @@ def _explain_cloudnative_pg(case: Case, budget: Budget) -> Explanation:
 
 
 def _explain_several_budgets(case: Case) -> Explanation:
-    names = " and ".join(covered.budget.name for covered in case.obstacle.budgets)
+    names = [covered.budget.name for covered in case.obstacle.budgets]
+    budgets = " and ".join(names) if len(names) <= _MAX_JOINED_NAMES else listed(names)
     return Explanation(
-        f"budgets {names} cover the same pods, and Kubernetes evicts no such pod",
+        f"budgets {budgets} cover the same pods, and Kubernetes evicts no such pod",
         always=True,
         check="Narrow their selectors until each pod has one budget.",
     )

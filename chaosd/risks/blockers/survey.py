@@ -26,6 +26,7 @@ from chaosd.risks.compactor import Compactor, only_readiness, pod_metadata
 from chaosd.risks.objects import Budget
 from chaosd.risks.scan import MAX_FINDINGS_PER_RULE, Reader
 from chaosd.risks.shelf import Shelf
+from chaosd.text import listed
 
 _WORKLOADS = (resources.DEPLOYMENTS, resources.STATEFUL_SETS, resources.DAEMON_SETS)
 ESSENTIALS = (resources.PODS, resources.BUDGETS, *_WORKLOADS)
@@ -173,13 +174,16 @@ def _compact_pod(pod: DrainedPod, owner_keys: Sequence[str]) -> DrainedPod:
     return DrainedPod(pod_metadata(pod, (DO_NOT_DISRUPT, *owner_keys)), spec, status)
 
 
-def list_skipped(reader: Reader) -> list[str]:
-    """Say what the survey couldn't check, because something wasn't readable."""
-    return [
+def list_skipped(survey: Survey) -> list[str]:
+    """Say what a survey couldn't check, because something wasn't readable or was too much."""
+    skipped = [
         f"{purpose} ({plural} can't be listed)"
         for plural, purpose in _NEEDED_FOR.items()
-        if plural in reader.cluster.unread_resources
+        if plural in survey.cluster.unread_resources
     ]
+    if crowded := sorted(survey.budgets.crowded):
+        skipped.append(f"some budgets in {listed(crowded)} (too many select the same pods)")
+    return skipped
 
 
 def _read_nodes(reader: Reader, survey: Survey) -> None:

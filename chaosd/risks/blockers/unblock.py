@@ -23,7 +23,7 @@ def add_fixes(blockers: Sequence[Blocker], census: Census, now: datetime) -> tup
     """Add to each blocker the patches and the command that the rules consider safe."""
     # `risks` waits before it calls a pod broken. Here that pod blocks a drain already.
     scan = Scan(census.cluster, census, Plan(), now + MIN_AGE)
-    keys = {str(key): key for key in census.sets}
+    keys = {str(key): key for key in census.sets if key.namespace not in census.crowded}
     return tuple(
         _add_fix(blocker, scan.subject(keys[blocker.workload]))
         if is_about_budgets(blocker) and blocker.workload in keys

@@ -54,7 +54,7 @@ def judge_manifests(
     cluster.unjudged += (
         f"Budget {'/'.join(filter(None, name))} selects no pod of these manifests."
         for name, budget in cluster.budgets_by_name.items()
-        if not census.under(budget)
+        if not census.under(budget) and budget.namespace not in census.crowded
     )
     cluster.unjudged += (
         f"Kubernetes will reject the manifest at {place}, because {clause}."

@@ -21,6 +21,8 @@ from chaosd.risks.rules import budgets, images, placement, probes, replicas, web
 from chaosd.risks.rules.subject import Plan, Scan, Subject
 from chaosd.risks.traits import has_disks, ignored_rules, is_ignored, is_store, node_data
 
+MAX_CONTAINERS = 100
+"""Of one workload. Some rules compare each container with every other, or with every port."""
 _PODS = "pods"
 _NODES = "nodes"
 _SERVICES = "services"
@@ -137,6 +139,11 @@ def _judge_workload(subject: Subject) -> Iterator[Finding]:
     workload = subject.workload
     if not subject.is_judged:
         return
+    if sum(1 for _ in subject.spec.all_containers()) > MAX_CONTAINERS:
+        why = f"it has more than {MAX_CONTAINERS} containers"
+        cluster.unjudged.append(f"{subject.key} was not checked, because {why}.")
+        return
+    is_crowded = subject.key.namespace in subject.census.crowded
     role = subject.role
     is_read = subject.key in cluster.workloads
     about = str(subject.key)  # one copy for all its findings
@@ -147,6 +154,9 @@ def _judge_workload(subject: Subject) -> Iterator[Finding]:
         if is_annotated and is_ignored(workload, name):
             continue
         if not (is_read or rule.check in _FOR_ANY_OWNER):
+            continue
+        # Two budgets that were seen are a risk, whatever else selects the pods.
+        if is_crowded and name != budgets.TWO_BUDGETS and {_SERVICES, _BUDGETS} & {*rule.needs}:
             continue
         if _can_run(cluster, rule, subject.key) and (advice := rule.check(subject)):
             if any(patch["kind"] == subject.key.kind for patch in advice.change):

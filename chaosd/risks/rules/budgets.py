@@ -4,17 +4,17 @@ The arithmetic is that of k8s.io/kubernetes/pkg/controller/disruption.
 """
 
 from collections.abc import Iterable, Sequence
-from datetime import datetime
+from typing import NamedTuple
 
 from chaosd.findings import Manifest
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.workers import find_job_runner
 from chaosd.risks.advice import Advice, Field, format_span, kubectl, manifest
-from chaosd.risks.census import BARE_POD, PodSet, count_pods
+from chaosd.risks.census import BARE_POD, Census, PodSet, count_pods
 from chaosd.risks.cluster import Name
 from chaosd.risks.objects import JOB_LABEL, Budget, Role
 from chaosd.risks.operators import Operator, operator_of
-from chaosd.risks.rules.subject import BudgetVerdict, Scan, Subject
+from chaosd.risks.rules.subject import Scan, Subject, once_per_scan
 from chaosd.risks.traits import keeps_data
 from chaosd.text import listed
 
@@ -27,6 +27,14 @@ _DOWN_IN_DRAINS = "With only one pod, it is then down for a while whenever its n
 _ONE_AT_A_TIME = {"maxUnavailable": 1, "minAvailable": None}
 
 
+class BudgetVerdict(NamedTuple):
+    """Why a budget never allows an eviction, and a patch of its spec, or else what to check."""
+
+    problem: str
+    fix: Manifest | None = None
+    check: str = ""
+
+
 def never_allows(subject: Subject) -> Advice | None:
     """Find budgets that allow no eviction, however healthy their pods are.
 
@@ -34,7 +42,8 @@ def never_allows(subject: Subject) -> Advice | None:
     issue 824).
     """
     budgets = [budget for budget in subject.budgets if _verdict(subject, budget)]
-    budgets = [budget for budget in budgets if _is_blocked_by(subject, budget)]
+    if subject.role is Role.BATCH:  # Jobs end by themselves, so others are named if there are any
+        budgets = [budget for budget in budgets if not _covers_drained_pods(subject, budget)]
     advice = _advise_blocking(subject, budgets)
     return advice._replace(field=limit_field(budgets[0])) if advice else None
 
@@ -42,20 +51,20 @@ def never_allows(subject: Subject) -> Advice | None:
 def doubt_about_loosening(subject: Subject) -> str | None:
     """What to check first, if only that keeps :func:`never_allows` from offering its patch."""
     own = (budget for budget in subject.budgets if budget.owner is None)
-    return _first_doubt(_loosened(subject, own))
+    return _first_doubt(subject, _loosened(subject, own))
 
 
-def _loosened(scan: Scan, budgets: Iterable[Budget]) -> list[Sequence[PodSet]]:
-    """The pods under each of these budgets whose fix raises its limit."""
+def _loosened(scan: Scan, budgets: Iterable[Budget]) -> list[Budget]:
+    """Those of these budgets whose fix raises their limit."""
     return [
-        scan.census.under(budget)
+        budget
         for budget in budgets
         if (verdict := _verdict(scan, budget)) and "maxUnavailable" in (verdict.fix or {})
     ]
 
 
-def _first_doubt(loosened: Iterable[Sequence[PodSet]]) -> str | None:
-    doubt = next(filter(None, map(_doubt_about_eviction, loosened)), None)
+def _first_doubt(scan: Scan, loosened: Iterable[Budget]) -> str | None:
+    doubt = next(filter(None, (_doubt_about_eviction(scan, budget) for budget in loosened)), None)
     return doubt and f"{doubt} Then replace the budget's limit with maxUnavailable: 1."
 
 
@@ -77,15 +86,17 @@ def _advise_blocking(scan: Scan, budgets: Sequence[Budget]) -> Advice | None:
         if check := _why_patch_is_reverted(budget) or verdict.check:
             return Advice(what, check=check)
     loosened = _loosened(scan, (budget for budget, _ in staying))
-    if doubt := _first_doubt(loosened):
+    if doubt := _first_doubt(scan, loosened):
         return Advice(what, check=doubt)
     patches = tuple(_patch(budget, verdict.fix or {}) for budget, verdict in staying)
-    is_alone = any(count_pods(sets) == 1 for sets in loosened)
+    is_alone = any(scan.census.count_under(budget) == 1 for budget in loosened)
     return Advice(what, patches, check=_DOWN_IN_DRAINS if is_alone else "")
 
 
-def _doubt_about_eviction(sets: Sequence[PodSet]) -> str | None:
+@once_per_scan
+def _doubt_about_eviction(scan: Scan, budget: Budget) -> str | None:
     """Why a budget may be closed on purpose: for a store with no pod to spare, or for long jobs."""
+    sets = scan.census.under(budget)
     stores = [pods for pods in sets if keeps_data(pods.workload)]
     match count_pods(stores):
         case 1:
@@ -105,10 +116,9 @@ def _why_patch_is_reverted(budget: Budget) -> str | None:
     return f"{owner.kind} {owner.name} manages budget {budget.name}, so change it there."
 
 
-def _is_blocked_by(subject: Subject, budget: Budget) -> bool:
-    """Jobs are named only if the budget covers nothing else, since they end by themselves."""
-    sets = subject.census.under(budget)
-    return subject.role is not Role.BATCH or not any(map(_is_drained, sets))
+@once_per_scan
+def _covers_drained_pods(scan: Scan, budget: Budget) -> bool:
+    return any(map(_is_drained, scan.census.under(budget)))
 
 
 def _is_drained(pods: PodSet) -> bool:
@@ -117,25 +127,14 @@ def _is_drained(pods: PodSet) -> bool:
 
 
 def _describe(scan: Scan, budget: Budget, verdict: BudgetVerdict) -> str:
-    since = no_disruption_since(budget) if scan.cluster.live else None
+    since = budget.closed_since if scan.cluster.live else None
     ago = f", for {format_span(scan.now - since)}" if since else ""
     return f"budget {budget.name} {verdict.problem}{ago}"
 
 
-def no_disruption_since(budget: Budget) -> datetime | None:
-    """Since when a budget has allowed no eviction."""
-    for condition in budget.status.conditions or ():
-        if condition.type == "DisruptionAllowed" and condition.status == "False":
-            return condition.last_transition_time
-    return None
-
-
+@once_per_scan
 def _verdict(scan: Scan, budget: Budget) -> BudgetVerdict | None:
-    verdicts = scan.plan.verdicts
-    if _name(budget) not in verdicts:
-        is_exempt = _is_lifted_by_operator(scan, budget)
-        verdicts[_name(budget)] = None if is_exempt else _judge(scan, budget)
-    return verdicts[_name(budget)]
+    return None if _is_lifted_by_operator(scan, budget) else _judge(scan, budget)
 
 
 def _is_lifted_by_operator(scan: Scan, budget: Budget) -> bool:
@@ -284,6 +283,7 @@ def _redundant(scan: Scan) -> set[Name]:
         budget
         for _, budget in sorted(scan.cluster.budgets_by_name.items(), reverse=True)
         if budget.owner is None
+        and budget.namespace not in census.crowded
         and (sets := census.under(budget))
         and all(len(pods.budgets) > 1 for pods in sets)
         and not any(scan.cluster.is_unread(BUDGETS, pods.key) for pods in sets)
@@ -295,13 +295,9 @@ def _redundant(scan: Scan) -> set[Name]:
             _verdict(scan, budget) is None,
         )
     )
-    totals = {
-        name: count_pods(census.under(budget))
-        for name, budget in scan.cluster.budgets_by_name.items()
-    }
     spare = set[Name]()
     for budget in candidates:
-        if all(_is_protected(pods, budget, spare, totals) for pods in census.under(budget)):
+        if all(_is_protected(census, pods, budget, spare) for pods in census.under(budget)):
             spare.add(_name(budget))
     plan.redundant = set()
     for key, sets in census.sets.items() if spare else ():
@@ -312,13 +308,13 @@ def _redundant(scan: Scan) -> set[Name]:
     return plan.redundant
 
 
-def _is_protected(pods: PodSet, without: Budget, gone: set[Name], totals: dict[Name, int]) -> bool:
+def _is_protected(census: Census, pods: PodSet, without: Budget, gone: set[Name]) -> bool:
     """Whether another budget keeps one of these pods up, or at least allows no more evictions."""
-    limit = max(1, pods.count - 1, without.allowed_evictions(totals[_name(without)]))
+    limit = max(1, pods.count - 1, without.allowed_evictions(census.count_under(without)))
     return any(
         budget is not without
         and _name(budget) not in gone
-        and budget.allowed_evictions(totals[_name(budget)]) <= limit
+        and budget.allowed_evictions(census.count_under(budget)) <= limit
         for budget in pods.budgets
     )
 
@@ -370,15 +366,21 @@ def broken_pods(subject: Subject) -> Advice | None:
     what = f"{what} {format_span(span)}"
     if reverted := next(filter(None, map(_why_patch_is_reverted, protecting)), None):
         return Advice(what, check=reverted)
-    for pods in (pods for budget in protecting for pods in subject.census.under(budget)):
-        if pods.role is Role.UNKNOWN or keeps_data(pods.workload):
-            check = (
-                f"Fix the pod. The budget also covers {pods.key.kind} {pods.key.name},"
-                " which may need its unready pods for a quorum."
-            )
-            return Advice(what, check=check)
+    if pods := next(filter(None, (_find_quorum(subject, budget) for budget in protecting)), None):
+        check = (
+            f"Fix the pod. The budget also covers {pods.key.kind} {pods.key.name},"
+            " which may need its unready pods for a quorum."
+        )
+        return Advice(what, check=check)
     change = {"unhealthyPodEvictionPolicy": "AlwaysAllow"}
     return Advice(what, tuple(_patch(budget, change) for budget in protecting))
+
+
+@once_per_scan
+def _find_quorum(scan: Scan, budget: Budget) -> PodSet | None:
+    """The first pods under a budget that may be members of a quorum."""
+    sets = scan.census.under(budget)
+    return next((it for it in sets if it.role is Role.UNKNOWN or keeps_data(it.workload)), None)
 
 
 def _protects_unhealthy_pods(budget: Budget) -> bool:

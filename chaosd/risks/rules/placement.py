@@ -144,8 +144,9 @@ def _relaxation(subject: Subject) -> Manifest:
         terms = spec.pod_anti_affinity
         own = [term for key in shortages for term in _own_terms(subject, terms.required, key)]
         soft = [{"weight": 100, "podAffinityTerm": term} for term in own]
+        softened = set(map(id, own))
         affinity["podAntiAffinity"] = {
-            REQUIRED: [term for term in terms.required or () if term not in own] or None,
+            REQUIRED: [term for term in terms.required or () if id(term) not in softened] or None,
             PREFERRED: [*(terms.preferred or ()), *soft],
         }
     return {**change, "affinity": affinity}

@@ -23,6 +23,8 @@ from chaosd.risks.rules.subject import Subject
 from chaosd.risks.traits import describe_worker, is_named_as_store, keeps_data
 from chaosd.text import listed
 
+MAX_ROUTES = 200
+"""Among how many ports of Services a patch chooses. Each is compared with all the others."""
 _DEFAULT_LIVENESS_SECONDS = 30
 """How long a pod may fail its liveness probe with Kubernetes' defaults."""
 _PATIENT_LIVENESS_SECONDS = 100
@@ -45,6 +47,10 @@ _ADDRESS_SETTINGS = ("listen", "listen-addr", "listen-address")
 _WEB_SETTINGS = (*_MAIN_SETTINGS, "http-port", *_ADDRESS_SETTINGS)
 _GRPC_SETTINGS = (*_MAIN_SETTINGS, *_ADDRESS_SETTINGS)
 _WEB_WORDS = frozenset({"http", "web", "grpc"})
+
+
+type _Unprobed = tuple[Service, ServicePort, str, Container]
+"""A Service's port, and the container that it leads to, with the field that lists that."""
 
 
 class _Route(NamedTuple):
@@ -84,18 +90,21 @@ def no_readiness(subject: Subject) -> Advice | None:
     The patch only opens a connection: that needs no path, and works on ports with TLS. Incident: a
     fixed delay of 10 s where a cache needed longer (the outage of ``no-budget``).
     """
+    if not (unprobed := list(_list_unprobed(subject))):
+        return None
+    if len(unprobed) > MAX_ROUTES:
+        names = dict.fromkeys(container.name for *_, container in unprobed)
+        check = f"Its Services have over {MAX_ROUTES} ports. Add a probe of one that is open."
+        service, _, listed_in, container = unprobed[0]
+        field = subject.pod_field(listed_in, container.name, "readinessProbe")
+        return Advice(_describe_unprobed([*names], service), check=check, field=field)
     routes: dict[str, _Route] = {}
-    for route in sorted(_unprobed_routes(subject), key=_rank):
+    for route in sorted(_list_routes(subject, unprobed), key=_rank):
         best = routes.setdefault(route.container.name, route)
         if _is_main_port_in_doubt(route) and not _may_stand_in(best):
             routes[route.container.name] = route
-    if not routes:
-        return None
     first = next(iter(routes.values()))
-    noun, verb = ("container", "has") if len(routes) == 1 else ("containers", "have")
-    what = (
-        f"{noun} {listed([*routes])} behind Service {first.service.name} {verb} no readinessProbe"
-    )
+    what = _describe_unprobed([*routes], first.service)
     field = subject.pod_field(first.listed_in, first.container.name, "readinessProbe")
     doubts = (_doubt_about_peers(subject), *(route.doubt for route in routes.values()))
     doubt = next(filter(None, doubts), None)
@@ -113,6 +122,11 @@ def no_readiness(subject: Subject) -> Advice | None:
     if slowdowns := list(filter(None, map(_slow_down_for_readiness, routes.values()))):
         check = f"{check} {_describe_later_restart(slowdowns)}"
     return Advice(what, (subject.container_patch(changes),), check=check, field=field)
+
+
+def _describe_unprobed(containers: Sequence[str], service: Service) -> str:
+    noun, verb = ("container", "has") if len(containers) == 1 else ("containers", "have")
+    return f"{noun} {listed(containers)} behind Service {service.name} {verb} no readinessProbe"
 
 
 def _rank(route: _Route) -> tuple[bool, bool, bool]:
@@ -151,29 +165,35 @@ def _words_for(service: Service, container: Container, port: int | str) -> set[s
     return {word for name in names for word in name.split("-") if word}
 
 
-def _unprobed_routes(subject: Subject) -> Iterator[_Route]:
+def _list_unprobed(subject: Subject) -> Iterator[_Unprobed]:
+    """Yield each port of a Service that leads to a container without a readiness probe."""
     serving = subject.spec.serving_containers()
     if all(container.readiness_probe for _, container in serving):
         return
     monitoring = monitoring_ports(subject.spec)
-    settings = {it.name: _read_settings(it) for _, it in serving}
+    by_port = {port: pair for pair in reversed(serving) for port in pair[1].tcp_ports}
     for service in subject.services:
         if service.spec.publish_not_ready_addresses:
             continue
         for port in service.ports:
             if port.protocol not in ("", "TCP") or port.target in monitoring:
                 continue
-            targets = [pair for pair in serving if pair[1].port(port.target)]
             # A number reaches the pod even if no container declares it. A name does not.
-            if not targets and len(serving) == 1 and isinstance(port.target, int):
-                targets = serving
-            for listed_in, container in targets[:1]:
-                if container.readiness_probe is None:
-                    own = settings[container.name]
-                    doubt = _doubt(subject, own, service, container, port.target)
-                    doubt = doubt or _doubt_from(own, service, container, port)
-                    is_configured = _number(container, port.target) in own.reachable
-                    yield _Route(service, port.target, listed_in, container, doubt, is_configured)
+            is_reached = len(serving) == 1 and isinstance(port.target, int)
+            target = serving[0] if is_reached else by_port.get(port.target)
+            if target and target[1].readiness_probe is None:
+                yield service, port, *target
+
+
+def _list_routes(subject: Subject, unprobed: Sequence[_Unprobed]) -> Iterator[_Route]:
+    containers = {container.name: container for *_, container in unprobed}
+    settings = {name: _read_settings(container) for name, container in containers.items()}
+    for service, port, listed_in, container in unprobed:
+        own = settings[container.name]
+        doubt = _doubt(subject, own, service, container, port.target)
+        doubt = doubt or _doubt_from(own, service, container, port)
+        is_configured = _number(container, port.target) in own.reachable
+        yield _Route(service, port.target, listed_in, container, doubt, is_configured)
 
 
 def _read_settings(container: Container) -> _Settings:

@@ -17,7 +17,7 @@ from chaosd.risks.rules.budgets import (
     with_requirements,
 )
 from chaosd.risks.rules.placement import keeps_pods_apart, scheduling_obstacle
-from chaosd.risks.rules.subject import Subject
+from chaosd.risks.rules.subject import Scan, Subject, once_per_scan
 from chaosd.risks.traits import (
     containers_behind,
     doubt_about_second_pod,
@@ -141,13 +141,10 @@ def _advise_tighter_budget(subject: Subject, budget: Budget, what: str) -> Advic
     return advise_tightening(subject, budget, what, obstacle)
 
 
-def _has_single_pods_only(subject: Subject, service: Service) -> bool:
+@once_per_scan
+def _has_single_pods_only(scan: Scan, service: Service) -> bool:
     """Whether only a budget across workloads can keep one of a Service's pods up."""
-    answers = subject.plan.single_pods_only
-    name = (service.namespace, service.name)
-    if name not in answers:
-        answers[name] = all(pods.count <= 1 for pods in subject.census.behind(service))
-    return answers[name]
+    return all(pods.count <= 1 for pods in scan.census.behind(service))
 
 
 def _advise_own_budget(subject: Subject, what: str) -> Advice:

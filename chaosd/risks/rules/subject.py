@@ -1,12 +1,14 @@
 """What a rule is given: one workload, and the advice that the scan has given so far."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime, timedelta
+from functools import wraps
+from typing import Any, cast
 
 from msgspec import Struct, field
 
 from chaosd.findings import Manifest
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.k8s.patches import change_containers, change_pod
 from chaosd.risks.advice import Field, header, warn_of_lone_store
 from chaosd.risks.census import Census, PodSet, count_pods
@@ -29,18 +31,11 @@ MIN_AGE = timedelta(hours=1)
 """How long a state must have lasted before it is more than a rollout or a restart."""
 
 
-class BudgetVerdict(Struct, frozen=True):
-    """Why a budget never allows an eviction, and a patch of its spec, or else what to check."""
-
-    problem: str
-    fix: Manifest | None = None
-    check: str = ""
-
-
 class Plan(Struct):
     """The advice of one scan so far, so that all of it can be applied together."""
 
-    verdicts: dict[Name, BudgetVerdict | None] = field(default_factory=dict)
+    answers: dict[tuple[object, str, str], Any] = field(default_factory=dict)
+    """Those of :func:`once_per_scan`."""
     redundant: set[Name] | None = None
     """The budgets that can be deleted, all at once. None until a rule asks."""
     deleted: dict[Name, WorkloadKey] = field(default_factory=dict)
@@ -48,8 +43,6 @@ class Plan(Struct):
     new_names: set[Name] = field(default_factory=set)
     newly_covered: dict[WorkloadKey, tuple[str, WorkloadKey]] = field(default_factory=dict)
     """The name of the advised budget that covers a workload, and whose finding has it."""
-    single_pods_only: dict[Name, bool] = field(default_factory=dict)
-    """For a Service, whether each of its workloads has one pod."""
     unshareable: dict[Name, str] = field(default_factory=dict)
     """For a Service, why its workloads can't share a budget."""
 
@@ -65,6 +58,19 @@ class Scan(Struct, frozen=True):
     def subject(self, key: WorkloadKey) -> Subject:
         """One workload of this scan."""
         return Subject(self.cluster, self.census, self.plan, self.now, self.census.sets[key])
+
+
+def once_per_scan[Item: Object, T](ask: Callable[[Scan, Item], T]) -> Callable[[Scan, Item], T]:
+    """Keep the answer about a budget or a Service, which each of its workloads may ask for."""
+
+    @wraps(ask)
+    def remembering(scan: Scan, item: Item) -> T:
+        key = (ask, item.namespace, item.name)
+        if key not in scan.plan.answers:
+            scan.plan.answers[key] = ask(scan, item)
+        return cast(T, scan.plan.answers[key])
+
+    return remembering
 
 
 class Subject(Scan, frozen=True):

@@ -127,6 +127,8 @@ def _weakness(
     service = _find_service(cluster, reference)
     if service is None and cluster.live:
         return f"its Service {'/'.join(name)} doesn't exist"
+    if service is not None and service.namespace in census.crowded:
+        return None
     sets = census.behind(service) if service else ()
     if service is None or service.label_selector is None or not (sets or cluster.live):
         cluster.unjudged.append(

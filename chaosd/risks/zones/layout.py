@@ -15,8 +15,9 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.needs import HOST_PORT
 from chaosd.k8s.scheduling import NodeSet
 from chaosd.k8s.selector import Selector
-from chaosd.risks.cluster import Cluster, SelectorIndex, workload_of
+from chaosd.risks.cluster import Cluster, workload_of
 from chaosd.risks.pod_template import Container
+from chaosd.risks.selector_index import SelectorIndex
 from chaosd.risks.traits import is_named_as_store
 from chaosd.risks.zones import objects
 from chaosd.risks.zones.demands import (
@@ -223,9 +224,11 @@ class Layout:
 
     def repelling(self, group: Group) -> tuple[tuple[Term, list[Group]], ...]:
         """The anti-affinity terms that match a group's pods, each with the groups that have it."""
-        index = self._anti_affinities
-        labels = group.labels
-        return index.of(group.workload.namespace, labels) + index.of(ANY_NAMESPACE, labels)
+        return tuple(
+            holders
+            for namespace in (group.workload.namespace, ANY_NAMESPACE)
+            for holders, _ in self._anti_affinities.list_matches(namespace, group.labels)
+        )
 
     def _with_label(self, namespace: str, key: str, value: str) -> list[Group]:
         """The groups with a label. Only the keys that some selector names are indexed."""
