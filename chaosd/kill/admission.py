@@ -14,7 +14,7 @@ from chaosd.ledger.ledger import AHEAD, Intent, Ledger
 from chaosd.probes.judge import Answer, State, against_kill, failures
 from chaosd.reasons import HALTED_BY_FILE, Code, Reason, Reasons
 from chaosd.schedule.times import intent_id
-from chaosd.schedule.windows import opening
+from chaosd.schedule.windows import opening, strikeable
 from chaosd.text import local
 
 MAX_LATE = timedelta(seconds=30)
@@ -314,11 +314,11 @@ def _changed_reason(detail: str) -> Reason:
 
 def window_reasons(policy: Policy, now: datetime) -> Reasons:
     """Return why the policy's windows don't allow an action to start now."""
-    state = opening(policy.windows, now)
-    if not state.open:
-        return (Reason(Code.WINDOW_CLOSED, "; ".join(state.because)),)
-    if state.next_change is None or now < state.next_change - policy.deadline:
+    if strikeable(policy.windows, policy.deadline, now):
         return ()
+    state = opening(policy.windows, now)
+    if not state.open or state.next_change is None:
+        return (Reason(Code.WINDOW_CLOSED, "; ".join(state.because)),)
     closes = local(state.next_change, policy.windows.zone)
     deadline = f"the deadline of {duration.render(policy.deadline)}"
     return (Reason(Code.WINDOW_TOO_SHORT, f"open only until {closes}, within {deadline}"),)

@@ -40,6 +40,8 @@ def _select(scope: Scope, keys: Iterable[WorkloadKey]) -> Iterator[WorkloadKey]:
             is_selected = key.name in policy.components
         elif not key.namespace:
             is_selected = name_matches(policy.select.names, key.name)
+        elif not rules.in_namespace(key.namespace):  # as for most pairs of a policy and a workload
+            continue
         else:
             workload = Workload(ObjectMeta(key.name, scope.now, key.namespace), known_as=key)
             reasons = rules.key_reasons(workload, None, pods_opted_in=True)

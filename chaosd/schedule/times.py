@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
-from functools import lru_cache
+from functools import cache, lru_cache
 from typing import Protocol
 from zoneinfo import ZoneInfo
 
@@ -327,15 +327,19 @@ def _draw_day(
     if real.until(start) == real.until(start + 86_400):
         return []
     name = str(date(1970, 1, 1) + day * _DAY)
-    max_blocked: dict[timedelta, int] = {}
+
+    @cache
+    def pace(mean: timedelta, min_gap: timedelta) -> tuple[int, float, float]:
+        gap = min_gap // _SECOND
+        needed = 1 / (share * (mean / _SECOND))
+        return gap, needed, _intensity(needed, weekly.most_within(gap, start, start + 86_400))
+
+    rng = random.Random(0)
     draws = []
     for rate in rates:
-        gap = rate.min_gap // _SECOND
-        if rate.min_gap not in max_blocked:
-            max_blocked[rate.min_gap] = weekly.most_within(gap, start, start + 86_400)
-        needed = 1 / (share * (rate.mean / _SECOND))
-        peak = _intensity(needed, max_blocked[rate.min_gap])
-        rng = random.Random(number(*seed_words, rate.workload, name))
+        gap, needed, peak = pace(rate.mean, rate.min_gap)
+        # This is most of a long plan's cost, but a cheaper generator would move every schedule.
+        rng.seed(number(*seed_words, rate.workload, name))
         last = -1
         elapsed = 0.0
         while True:

@@ -460,8 +460,16 @@ def strikeable_until(windows: Windows, deadline: timedelta, now: datetime) -> da
 
 def strikeable(windows: Windows, deadline: timedelta, now: datetime) -> bool:
     """Tell whether `windows` stay open for `deadline` from `now` on, without looking further."""
-    until = min(utc(now) + _MOMENT, LATEST - _MOMENT - deadline)
-    return next(strikeable_intervals(windows, deadline, now, until), None) is not None
+    now = utc(now)
+    return any(start <= now < end for start, end in _strikeable_on(windows, deadline, now.date()))
+
+
+# A plan asks for each of its kills, and a survey for each workload.
+@lru_cache(maxsize=256)
+def _strikeable_on(windows: Windows, deadline: timedelta, day: date) -> tuple[Interval, ...]:
+    start = datetime.combine(day, time(), UTC)
+    until = min(start + _DAY, LATEST - _MOMENT - deadline)
+    return tuple(strikeable_intervals(windows, deadline, start, until))
 
 
 # Policies mostly share their windows, and each one's check reads up to a year of them.
