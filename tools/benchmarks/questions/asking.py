@@ -21,11 +21,11 @@ from tools.benchmarks.questions.estate import HOME, Doors
 MAX_SECONDS = 300
 _CHAOSD = "from chaosd.cli.start import main; main()"
 _COMPILE = """
-import compileall, chaosd
-from chaosd.outputs.pages.page import text_environment
-from chaosd.outputs.pages.precompile import compile_templates
+import compileall, importlib.util, runpy, chaosd
 compileall.compile_dir(chaosd.__path__[0], quiet=2)
-compile_templates(text_environment())
+# In 0.5.0, the module that reads the templates' bytecode also wrote it.
+names = ("chaosd.outputs.pages.precompile", "chaosd.outputs.pages.template_bytecode")
+runpy.run_module(next(filter(importlib.util.find_spec, names)), run_name="__main__")
 """
 # A child's peak memory begins at that of its parent, so this small one starts the command.
 _LAUNCHER = f"""
@@ -68,7 +68,8 @@ class Cost(NamedTuple):
 
 def prepare(checkout: Path) -> None:
     """Compile the code and the templates, as the image does."""
-    children.start("-c", _COMPILE, extra_environ=_select(checkout)).wait()
+    if children.start("-c", _COMPILE, extra_environ=_select(checkout)).wait():
+        raise RuntimeError(f"{checkout} can't be compiled, so its commands would seem slow")
 
 
 def _select(checkout: Path) -> Mapping[str, str]:

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from enum import Enum
 from typing import NamedTuple
 
-from tools.benchmarks.questions.estate import TEAMS, Shape
+from tools.benchmarks.questions.estate import NODE, TEAMS, Shape
 from tools.benchmarks.questions.past import POLICY
 
 
@@ -38,6 +38,7 @@ class Question(NamedTuple):
             "NAMESPACE": key.namespace,
             "NAME": key.name,
             "TYPO": f"{key.namespace}/Deployment/{key.name.replace('app', 'apq')}",
+            "NODE": NODE,
             "POLICY": POLICY,
             "KILL": kill,
         }
@@ -53,11 +54,15 @@ _ABOUT_A_WORKLOAD = (
     "history WORKLOAD -o json",
     "history NAME",
     "history TYPO",
+    "history WORKLOAD --at 14:05",
+    "history WORKLOAD --at 'yesterday 2pm'",
     "report WORKLOAD",
     "report WORKLOAD -o json",
     "forgive WORKLOAD",
     "forgive NAMESPACE/NAME",
     "/why?target=WORKLOAD",
+    "/why?target=WORKLOAD&at=14:05",
+    "/why?target=WORKLOAD&at=yesterday+2pm",
     "/workloads?target=WORKLOAD",
     "/kills/KILL",
     "/api/v1/explain?target=WORKLOAD",
@@ -68,6 +73,7 @@ _ABOUT_A_WORKLOAD = (
 _ABOUT_THE_CLUSTER = (
     "status",
     "explain",
+    "explain Node/NODE",
     "plan",
     "check",
     "check --cluster",
@@ -118,7 +124,10 @@ QUESTIONS = (
 
 
 def write_configuration(policies: int, night: Mapping[str, str]) -> str:
-    """One policy selects everything. Of several, each selects some teams by their label."""
+    """One policy for pods selects everything. Of several, each selects some teams by their label.
+
+    A further one drains the node that has opted in.
+    """
     return "\n".join(_list_lines(policies, night)) + "\n"
 
 
@@ -137,3 +146,4 @@ def _list_lines(policies: int, night: Mapping[str, str]) -> Iterator[str]:
         yield f"    schedule: {{{'every' if number % 10 else 'meanTimeBetweenKills'}: 90d}}"
         if policies > 1:
             yield f"    select: {{labels: 'team in ({teams})'}}"
+    yield "  - {name: drain, target: node, action: drain, schedule: {every: 90d}}"

@@ -27,6 +27,8 @@ from tools.benchmarks.questions.past import add_past
 Layout = Literal["teams", "own", "one"]
 
 HOME = "chaosd"
+NODE = "node-0000"
+"""The only one that has opted in."""
 TEAMS = 100
 _TEAM_NAMESPACES = 50
 _REPLICAS = (1, 2, 3, 3, 5, 5, 5, 6, 8, 12)
@@ -70,7 +72,8 @@ def fill(cluster: Cluster, shape: Shape) -> None:
     fields = heavy_metadata()
     with cluster.backdated(timedelta(days=400)):
         for number in range(nodes):
-            scenarios.node(cluster, f"node-{number:04}", zone=f"zone-{'abc'[number % 3]}")
+            name, zone = f"node-{number:04}", f"zone-{'abc'[number % 3]}"
+            scenarios.node(cluster, name, zone=zone, opt_in=True if name == NODE else None)
         for name in ("kube-system", HOME, *sorted({key.namespace for key in keys})):
             scenarios.namespace(cluster, name)
         for number, key in enumerate(keys):
