@@ -1,6 +1,6 @@
-"""Read only the kills that bear on one workload. Judging all the others would take seconds."""
+"""Read only the kills that bear on a few workloads. Judging all the others would take seconds."""
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from datetime import datetime
 from itertools import chain
 
@@ -29,17 +29,17 @@ def read_related(
     ending = _ending_of(name)
     known = read_known(store, ledger, now, zone, containing=[ending])
     stored = list(known.kills)
-    if more := _find_more(stored, known.ledger.values(), ending):
+    if more := _find_more(stored, known.ledger.values(), {ending}):
         return read_known(store, ledger, now, zone, containing={ending, *more})
     return replace(known, kills=stored)
 
 
-def read_related_kills(store: HistoryStore, ledger: Ledger, name: str) -> Iterable[Kill]:
-    """Only the stored kills of ``read_related``. It needs no totals. Raises CallFailed."""
-    ending = _ending_of(name)
-    stored = list(store.read_kills(None, lambda _: None, [ending]))
-    if more := _find_more(stored, newest_kills(ledger).values(), ending):
-        return store.read_kills(None, lambda _: None, {ending, *more})
+def read_related_kills(store: HistoryStore, ledger: Ledger, names: Iterable[str]) -> Iterable[Kill]:
+    """The stored kills of ``read_related``, for several names. Raises CallFailed."""
+    endings = set(map(_ending_of, names))
+    stored = list(store.read_kills(None, lambda _: None, endings))
+    if more := _find_more(stored, newest_kills(ledger).values(), endings):
+        return store.read_kills(None, lambda _: None, endings | more)
     return stored
 
 
@@ -47,14 +47,15 @@ def _ending_of(name: str) -> str:
     return f'/{name}"'.lower()
 
 
-def _find_more(stored: Iterable[Kill], in_ledger: Iterable[Kill], ending: str) -> set[str]:
+def _find_more(stored: Iterable[Kill], in_ledger: Iterable[Kill], endings: set[str]) -> set[str]:
     """The texts by which to find the other kills that these are compared with."""
-    newest = (kill for kill in in_ledger if ending in to_json(kill).decode().lower())
-    texts = {text for kill in chain(stored, newest) for text in _list_series(kill, ending)}
-    return texts - {ending}
+    lines = ((kill, to_json(kill).decode().lower()) for kill in in_ledger)
+    newest = (kill for kill, line in lines if any(ending in line for ending in endings))
+    texts = {text for kill in chain(stored, newest) for text in _list_series(kill, endings)}
+    return texts - endings
 
 
-def _list_series(kill: Kill, ending: str) -> list[str]:
+def _list_series(kill: Kill, endings: Collection[str]) -> list[str]:
     """What the kills contain that this one is compared with.
 
     A fall beside a victim counts against all kills of that victim, and all nodes count as one
@@ -64,6 +65,6 @@ def _list_series(kill: Kill, ending: str) -> list[str]:
     victim = f'"{kill.workload}"'
     if victim.startswith(_ANY_NODE):
         victim = _ANY_NODE
-    elif victim.lower().endswith(ending):
+    elif (ending := _ending_of(kill.workload.rpartition("/")[2])) in endings:
         victim = ending
     return [victim, _ANY_FREEZE] if kill.shown.callers else [victim]

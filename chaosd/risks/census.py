@@ -76,7 +76,7 @@ class Census:
         self._totals = Counter[Name]()
         self._covered = Counter[Name]()
         self._selectors = SelectorIndex[list[PodSet]]()
-        self._by_selectors: dict[tuple[WorkloadKey, *tuple[int, ...]], PodSet] = {}
+        self._by_selectors: dict[tuple[object, ...], PodSet] = {}
         """The sets that pods were added to, by workload and the IDs of what selects them."""
         self._last: tuple[WorkloadKey, Mapping[str, str], PodSet | None] | None = None
         self._compactor = Compactor(cluster.owner_keys)

@@ -13,6 +13,7 @@ from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.server import SandboxServer
 from tests.cli.support import Answer, chaosd
 from tests.risks.recorded import serving
+from tests.support.work import count_calls
 from tools.benchmarks.questions.catalog import write_configuration
 from tools.benchmarks.questions.estate import HOME, Shape, fill
 from tools.benchmarks.questions.past import add_past
@@ -21,6 +22,7 @@ pytestmark = pytest.mark.slow
 
 SHAPE = Shape(260, "own", seed=7)
 WORKLOAD = SHAPE.key(0)
+CONFIGURATION = write_configuration(3, {"seed": "large", "zone": "UTC"})
 
 
 class Large:
@@ -30,9 +32,12 @@ class Large:
         self._journal = server.api.journal
         kubeconfig = server.kubeconfig(folder / "kubeconfig", namespace=HOME)
         add_past(server.cluster, kubeconfig, HOME, SHAPE.seed)
-        file = folder / "chaosd.yaml"
-        file.write_text(write_configuration(3, {"seed": "large", "zone": "UTC"}))
-        self._environ = {"KUBECONFIG": str(kubeconfig), "CHAOSD_FILE": str(file)}
+        self._file = folder / "chaosd.yaml"
+        self.configure(CONFIGURATION)
+        self._environ = {"KUBECONFIG": str(kubeconfig), "CHAOSD_FILE": str(self._file)}
+
+    def configure(self, text: str) -> None:
+        self._file.write_text(text)
 
     def ask(self, command: str) -> Answer:
         self._journal.clear()
@@ -92,6 +97,21 @@ def test_a_question_about_a_workload_reads_the_history_once(
     assert large.ask(command).code == code
     assert len(large.requests) <= 30
     assert sum("chaosd-history" in request for request in large.requests) == 8
+
+
+def test_a_node_is_explained_from_the_kills_of_its_own_workloads(large: Large) -> None:
+    """A failover may involve any workload, so beside such a policy all kills are judged."""
+    commands = (f"explain Node/node-{number:04} -o json" for number in range(20))
+    command = next(it for it in commands if "did not survive" in large.ask(it).out)
+    calls, narrow = count_calls(lambda: large.ask(command))
+    leaders = "{name: leaders, target: pod, action: evict, member: leader, schedule: {every: 90d}}"
+    large.configure(f"{CONFIGURATION}  - {leaders}\n")
+    try:
+        all_calls, whole = count_calls(lambda: large.ask(command))
+    finally:
+        large.configure(CONFIGURATION)
+    assert narrow.json["policies"] == whole.json["policies"]
+    assert 2 * calls < all_calls
 
 
 def test_the_report_of_a_workload_is_its_part_of_the_whole(large: Large) -> None:

@@ -112,6 +112,15 @@ def test_harm_earns_its_retest_before_the_history_has_it():
     assert {record.draw(candidates, "seed", each, 10)[0].key for each in "abcde"} == {WEB}
 
 
+def test_harm_in_the_ledger_costs_no_second_read_of_the_history():
+    scene, records = after_evictions(KEPT)
+    harmed = killed(7, shown=Shown(checks={WEB: KEPT}, traffic={WEB: counted(90)}))
+    scene.sandbox.journal.clear()
+    records.of(policy(), Ledger(outcomes={harmed.id: harmed}), configured(policy()))
+    paths = [request.path for request in scene.sandbox.journal.requests]
+    assert len(paths) == len(set(paths)) > 0
+
+
 def test_one_fall_of_another_workload_earns_a_retest_and_spares_nobody():
     _, records = after_evictions()
     fell = Bystanders(1, (Hurt("shop/Deployment/till", restarts=1, calm=86_400),), seconds=60)
@@ -136,7 +145,7 @@ def test_unreadable_totals_dont_stop_sparing_beside_a_queue():
     assert (WEB, FailureKind.EVICT) in records.of(EVICT, Ledger(), CONFIGURATION).sparing.failures
 
 
-def records_for_a_question(about=None):
+def records_for_a_question(about=()):
     """Web and web-admin have each failed an eviction."""
     scene, _ = after_evictions(DOWN)
     connected = connection(scene.sandbox, scene.clock)
@@ -163,7 +172,7 @@ def test_the_policies_of_a_question_share_one_judgment_until_the_ledger_changes(
 def test_a_question_about_one_workload_judges_only_its_kills(asked):
     whole, narrow = (
         records_for_a_question(about)[1].of(asked, Ledger(), CONFIGURATION)
-        for about in (None, CANDIDATE.workload)
+        for about in ((), [CANDIDATE.workload])
     )
     own = {key: failure for key, failure in whole.sparing.failures.items() if key[0] == WEB}
     assert narrow.sparing.failures == own
@@ -177,5 +186,5 @@ def test_unreadable_totals_hide_no_kill_from_a_question_about_one_workload(asked
     scene, _ = after_evictions(replace(KEPT, worker=Worker("Celery", 137)))
     connected = connection(scene.sandbox, scene.clock)
     scene.fault(do="status", status=status, path="chaosd-history-sums", count=99)
-    records = QuestionRecords(connected.history, connected.clock, CANDIDATE.workload)
+    records = QuestionRecords(connected.history, connected.clock, [CANDIDATE.workload])
     assert WEB in records.of(asked, Ledger(), CONFIGURATION).sparing.exits

@@ -12,7 +12,9 @@ from chaosd.schedule.windows import (
     Weekly,
     Windows,
     open_intervals,
+    strikeable,
     strikeable_intervals,
+    strikeable_until,
 )
 
 EVERY_DAY = frozenset(range(7))
@@ -179,3 +181,18 @@ def test_windows_follow_recent_time_zone_changes(zone: str, closes: str) -> None
     office = Windows(zone, ((hours("09:00", "16:00"),),))
     day = open_intervals(office, z("2026-12-17T10:00"), z("2026-12-18T05:00"))
     assert [end for _, end in day] == [z(closes)]
+
+
+@pytest.mark.parametrize("day", DAYS)
+def test_a_moment_is_strikeable_as_its_interval_says(day: str) -> None:
+    """Each day in UTC is worked out once, and these windows and deadlines pass its end."""
+    zone, begin, _ = DAYS[day]
+    windows = Windows(zone, ((Weekly(EVERY_DAY, 12 * 3_600, 4 * 3_600),),))
+    deadline = timedelta(hours=3)
+    start = datetime.fromisoformat(f"{begin}Z")
+    answers = set()
+    for step in range(4 * 48):
+        for now in (at := start + timedelta(minutes=15 * step), at - timedelta(microseconds=1)):
+            answers.add(answer := strikeable(windows, deadline, now))
+            assert answer == (strikeable_until(windows, deadline, now) is not None), now
+    assert answers == {True, False}
