@@ -9,7 +9,7 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.k8s.meta import PARTS, WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.seen import Seen
-from chaosd.k8s.selector import Requirement
+from chaosd.k8s.selector import MAX_SENT_SELECTOR, Requirement
 from chaosd.k8s.workloads import Workload, known_by_name
 from chaosd.reasons import Reason
 from chaosd.victims.consent import may_stop_abruptly
@@ -23,8 +23,6 @@ _MANY_PLACES = 8
 """Policies that each name their own namespaces share cluster-wide lists above this number."""
 _MAX_REFUSALS = 5
 _NAME_LABELS = ("app.kubernetes.io/name", "app")
-_MAX_NAMES = 100
-"""In one selector. With more, a proxy may refuse the URL as too long."""
 
 
 class Lead(Enum):
@@ -183,8 +181,9 @@ class Search:
                 place = None if places == [None] else key.namespace
                 names.setdefault((place, label.key), set()).add(label.value)
         for (place, label_key), values in names.items():
-            if len(values) <= _MAX_NAMES:
-                yield place, str(Requirement(label_key, tuple(sorted(values))))
+            selector = str(Requirement(label_key, tuple(sorted(values))))
+            if len(selector) <= MAX_SENT_SELECTOR:
+                yield place, selector
         missed = {key.namespace for key in name_labels if key not in self._seen}
         yield from ((place, "") for place in self._namespaces_to_list(missed))
 

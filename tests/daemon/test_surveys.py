@@ -12,7 +12,7 @@ from chaosd.config.model import Action, Select, TargetKind
 from chaosd.daemon.planner import Planner
 from chaosd.daemon.preflight import Preflight
 from chaosd.daemon.surveyor import Surveyor
-from chaosd.k8s.selector import Selector
+from chaosd.k8s.selector import MAX_SENT_SELECTOR, Selector
 from chaosd.kill.forecast import policy_slots
 from chaosd.kill.survey import share_survey, survey
 from chaosd.notify.witnesses import WitnessRoll
@@ -55,13 +55,16 @@ class Meter:
 
     def __init__(self):
         self.total = Counter()
+        self.longest_selector = 0
 
     def __call__(self, transport):
         self.transport = transport
         return self
 
-    def send(self, method, path, *args):
-        reply = self.transport.send(method, path, *args)
+    def send(self, method, path, query, *args):
+        reply = self.transport.send(method, path, query, *args)
+        selector = dict(query).get("labelSelector", "")
+        self.longest_selector = max(self.longest_selector, len(selector))
         if "/namespaces/chaosd/" not in path:
             self.total.update(requests=1, bytes=len(reply.body))
         if path.endswith("/deployments"):
@@ -142,6 +145,24 @@ def test_a_label_on_pods_costs_only_their_own_workloads(unnamed):
         f"app-{n}" for n in range(4)
     ]
     assert meter.total["deployments"] == 4 - len(unnamed) + 10 * len(unnamed)
+
+
+def test_long_name_labels_make_no_selector_that_a_proxy_may_refuse():
+    """One refused list would fail the survey of every namespace."""
+
+    def fill(cluster):
+        scenarios.namespace(cluster, "shop")
+        for number in range(40):
+            labels = {"app.kubernetes.io/name": f"{number:063}"}
+            scenarios.deployment(
+                cluster, "shop", f"app-{number}", 2, pod_labels=labels, pod_opt_in=True
+            )
+
+    meter = Meter()
+    scene, leader = still(fill, policy(schedule=RARELY), through=meter)
+    (rates,) = survey_rates(scene.configuration, leader.context.targets, scene.now()).values()
+    assert len(rates) == 40
+    assert meter.longest_selector <= MAX_SENT_SELECTOR
 
 
 def relabel(scene, namespace, team):
