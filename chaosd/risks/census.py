@@ -127,7 +127,7 @@ class Census:
                 self._selectors.add(key.namespace, selector, self._selected[name])
         if key not in self.sets:
             services, budgets = self._selecting(key.namespace, workload.pod_labels)
-            self.sets[key] = [PodSet(key, workload, workload.role, services, budgets)]
+            self._add_set(PodSet(key, workload, workload.role, services, budgets))
         for pods in self.sets[key]:
             pods.workload = workload
 
@@ -176,8 +176,15 @@ class Census:
             return None
         pods = PodSet(key, workload, role, services, budgets, pod.labels)
         self._by_selectors[identity] = pods
-        self.sets.setdefault(key, []).append(pods)
+        self._add_set(pods)
         return pods
+
+    def _add_set(self, pods: PodSet) -> None:
+        self.sets.setdefault(pods.key, []).append(pods)
+        # The rules read each port once for a set, however many pods it has. Finding a Service has
+        # counted for one of its ports.
+        ports = sum(max(0, len(service.ports) - 1) for service in pods.services)
+        self.cluster.services.count_matches(pods.key.namespace, ports)
 
     def _selecting(
         self, namespace: str, labels: Mapping[str, str]

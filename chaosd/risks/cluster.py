@@ -161,7 +161,7 @@ class Cluster(Struct, kw_only=True):
         """Add a Service. Raises ValueError if its selector is invalid."""
         self.services_by_name[service.namespace, service.name] = service
         if (selector := self.parse_selector(service.label_selector)) is not None:
-            self.services.add(service.namespace, selector, service, len(service.ports) or 1)
+            self.services.add(service.namespace, selector, service)
 
     def add_budget(self, budget: Budget) -> None:
         """Add a PodDisruptionBudget."""

@@ -11,7 +11,9 @@ from chaosd.risks.blockers.survey import list_skipped
 from chaosd.risks.files.manifests import judge_manifests
 from chaosd.risks.rules import MAX_CONTAINERS
 from chaosd.risks.rules.probes import MAX_ROUTES
+from tests.risks import scans
 from tests.risks.blockers.surveys import budget, pod, survey_of
+from tests.risks.sandboxed import lab_with
 from tests.risks.shop import NOW, SHOP, Json, located
 from tests.support.tables import named_rows
 from tests.support.work import count_calls
@@ -139,6 +141,24 @@ def test_a_crowded_namespace_gets_no_guesses_and_spoils_no_other() -> None:
     assert findings == [finding for finding in findings if finding.about == "zoo/Deployment/web"]
     assert [finding.rule for finding in findings] == ["no-readiness", "no-budget"]
     assert coverage.has_gaps
+
+
+def test_one_service_with_many_ports_crowds_no_namespace() -> None:
+    """Each pod of a StatefulSet has other labels, but the rules look at its ports only once."""
+    relay = {**deployment("relay", replicas=25), "kind": "StatefulSet"}
+    lab = lab_with([relay, service("relay", range(10_000, 11_000))])
+    for number in range(25):
+        with lab.cluster.edit("pods", "shop", f"relay-{number}") as item:
+            item["metadata"]["labels"]["apps.kubernetes.io/pod-index"] = str(number)
+    findings, coverage = scans.scan(lab)
+    assert coverage.unjudged == ()
+    assert "no-budget" in [finding.rule for finding in findings]
+
+
+def test_a_service_with_many_ports_and_many_workloads_is_beyond_the_limit() -> None:
+    _, coverage = scan([*deployments(25), service("all", range(10_000, 11_000))])
+    (gap,) = coverage.unjudged
+    assert gap.startswith("In namespace shop, too many")
 
 
 def test_blockers_names_each_workload_of_a_crowded_namespace_and_the_gap() -> None:

@@ -227,7 +227,7 @@ class Layout:
         return tuple(
             holders
             for namespace in (group.workload.namespace, ANY_NAMESPACE)
-            for holders, _ in self._anti_affinities.list_matches(namespace, group.labels)
+            for holders in self._anti_affinities.list_matches(namespace, group.labels)
         )
 
     def _with_label(self, namespace: str, key: str, value: str) -> list[Group]:
