@@ -35,7 +35,7 @@ from chaosd.risks.files.documents import Unreadable
 from chaosd.risks.files.file_scan import CannotScan, scan_sources
 from chaosd.risks.files.files import read_file
 from chaosd.risks.files.folders import InvalidFiles, Source, read_sources
-from chaosd.risks.rules import RULES
+from chaosd.risks.rules import RULES, is_beyond_limits
 from chaosd.risks.scan import Reader, count_findings, format_remedy, scan_cluster
 lazy from chaosd.cli.zones import forecast_zones
 lazy from chaosd.risks.night_scan import add_proof, server_addresses
@@ -148,7 +148,10 @@ def risks(  # noqa: PLR0913, PLR0917 - one for each option
     findings = scan.findings
     comparison = None
     if known is not None:
-        comparison = compare(findings, known, lambda old: _was_checked(old, scan, rule, namespace))
+        gaps = frozenset(scan.coverage.unjudged)
+        comparison = compare(
+            findings, known, lambda old: _was_checked(old, scan, gaps, rule, namespace)
+        )
     if output == "sarif":
         print_json(sarif.build_log(findings, scan.coverage, comparison))
     elif session.json:
@@ -246,9 +249,13 @@ def _read_baseline(file: Path) -> list[KnownFinding]:
         raise UsageError(f"can't read the baseline {file} ({error}). {advice}") from None
 
 
-def _was_checked(known: KnownFinding, scan: _Scan, rule: str | None, namespace: str | None) -> bool:
+def _was_checked(
+    known: KnownFinding, scan: _Scan, gaps: frozenset[str], rule: str | None, namespace: str | None
+) -> bool:
     """Whether this scan would have found an earlier finding again. Only then is it fixed."""
     if rule not in (None, known.rule) or known.rule in scan.coverage.skipped_rules:
+        return False
+    if is_beyond_limits(known.rule, known.about, gaps):
         return False
     if namespace and not known.about.startswith(f"{namespace}/"):
         return False

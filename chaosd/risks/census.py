@@ -22,6 +22,10 @@ from chaosd.risks.selector_index import SelectorIndex
 from chaosd.risks.traits import pinned_node
 
 BARE_POD = "Pod"
+CROWDING = (
+    "too many Services, budgets or workloads select the same pods, so most rules were skipped."
+    " Narrow their selectors."
+)
 _MANY_NODES = 1000
 """How many pods a DaemonSet in a manifest is taken to have: more than a budget would ask for."""
 _ROLES = {
@@ -211,12 +215,7 @@ class Census:
                 self._index(pods)
         for index in (self.cluster.services, self.cluster.budgets, self._selectors):
             self.crowded |= index.crowded
-        for namespace in sorted(self.crowded):
-            where = f"namespace {namespace}" if namespace else "these manifests"
-            self.cluster.unjudged.append(
-                f"In {where}, too many Services, budgets or workloads select the same pods, so most"
-                " rules were skipped. Narrow their selectors."
-            )
+        self.cluster.unjudged += map(describe_crowding, sorted(self.crowded))
 
     def _drop_services_without_port(self) -> None:
         """A Service sends nothing to a pod that it selects, if the pod lacks its named ports.
@@ -299,6 +298,12 @@ class Census:
             return self.cluster.parse_selector(workload.label_selector)
         except ValueError:  # the API server doesn't check the selectors of custom resources
             return None
+
+
+def describe_crowding(namespace: str) -> str:
+    """The gap that a crowded namespace leaves in a scan."""
+    where = f"namespace {namespace}" if namespace else "these manifests"
+    return f"In {where}, {CROWDING}"
 
 
 def _lacks_ports(pods: PodSet, service: Service) -> bool:

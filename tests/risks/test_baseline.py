@@ -4,8 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from chaosd.risks.rules import MAX_CONTAINERS
 from tests.cli.support import chaosd
-from tests.risks.repository import app, budget, documents, scan, write
+from tests.risks.repository import app, budget, deployment, documents, scan, service, write
 
 
 @pytest.fixture
@@ -44,6 +45,35 @@ def test_an_unchecked_finding_is_not_reported_as_fixed(baseline: Path) -> None:
     for options in ((folder, "--rule", "one-replica"), (folder / "other",)):
         comparison = scan(*options, "--baseline", baseline).json["baseline"]
         assert (len(comparison["fixed"]), len(comparison["notChecked"])) == (0, 1)
+
+
+def test_a_finding_behind_too_many_containers_is_not_reported_as_fixed(baseline: Path) -> None:
+    more = "".join(f"      - {{name: c{n}, image: web:1}}\n" for n in range(MAX_CONTAINERS))
+    files = {"staging/app.yaml": documents(deployment() + more, service())}
+    comparison = scan(write(baseline.parent, files), "--baseline", baseline).json["baseline"]
+    assert (len(comparison["fixed"]), len(comparison["notChecked"])) == (0, 1)
+
+
+@pytest.mark.slow
+def test_a_crowded_namespace_fixes_nothing_and_hides_no_other_fix(tmp_path: Path) -> None:
+    def within(namespace: str, *texts: str) -> str:
+        return documents(*texts).replace(
+            "\nmetadata:\n", f"\nmetadata:\n  namespace: {namespace}\n"
+        )
+
+    before = documents(within("shop", app()), within("zoo", app()))
+    baseline = tmp_path / "baseline.json"
+    baseline.write_text(scan(write(tmp_path, {"app.yaml": before})).out)
+    crowd = (
+        app(2, f"app-{n}").replace(f"selector: {{app: app-{n}}}", "selector: {tier: x}")
+        for n in range(200)
+    )
+    crowded = documents(*crowd).replace("labels: {app:", "labels: {tier: x, app:")
+    after = documents(within("shop", app(), crowded), within("zoo", app(), budget()))
+    answer = scan(write(tmp_path, {"app.yaml": after}), "--baseline", baseline)
+    comparison = answer.json["baseline"]
+    assert [known["about"] for known in comparison["fixed"]] == ["zoo/Deployment/web"]
+    assert [known["about"] for known in comparison["notChecked"]] == ["shop/Deployment/web"]
 
 
 @pytest.mark.parametrize("text", [None, "", "1 finding", "{}", '{"findings": [{"rule": 1}]}'])

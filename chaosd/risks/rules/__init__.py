@@ -4,7 +4,7 @@ Anything that no kill could prove is left to linters, and there are at most twel
 incident in a rule's docstring is a real outage that this risk caused.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from datetime import datetime
 from typing import NamedTuple
 
@@ -14,7 +14,7 @@ from chaosd.findings import Finding
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.k8s.patches import STOPS_ALL_PODS
 from chaosd.risks.advice import Advice, FieldFinding, FieldPlace, note_manager
-from chaosd.risks.census import Census
+from chaosd.risks.census import CROWDING, Census, describe_crowding
 from chaosd.risks.cluster import Cluster
 from chaosd.risks.objects import Role
 from chaosd.risks.rules import budgets, images, placement, probes, replicas, webhooks
@@ -140,8 +140,7 @@ def _judge_workload(subject: Subject) -> Iterator[Finding]:
     if not subject.is_judged:
         return
     if sum(1 for _ in subject.spec.all_containers()) > MAX_CONTAINERS:
-        why = f"it has more than {MAX_CONTAINERS} containers"
-        cluster.unjudged.append(f"{subject.key} was not checked, because {why}.")
+        cluster.unjudged.append(_describe_too_large(str(subject.key)))
         return
     is_crowded = subject.key.namespace in subject.census.crowded
     role = subject.role
@@ -156,7 +155,7 @@ def _judge_workload(subject: Subject) -> Iterator[Finding]:
         if not (is_read or rule.check in _FOR_ANY_OWNER):
             continue
         # Two budgets that were seen are a risk, whatever else selects the pods.
-        if is_crowded and name != budgets.TWO_BUDGETS and {_SERVICES, _BUDGETS} & {*rule.needs}:
+        if is_crowded and name != budgets.TWO_BUDGETS and _needs_selectors(rule):
             continue
         if _can_run(cluster, rule, subject.key) and (advice := rule.check(subject)):
             if any(patch["kind"] == subject.key.kind for patch in advice.change):
@@ -165,6 +164,25 @@ def _judge_workload(subject: Subject) -> Iterator[Finding]:
             if cluster.places and advice.field is None:
                 advice = advice._replace(field=subject.replicas_field())
             yield finding(cluster, name, workload, about, advice)
+
+
+def _describe_too_large(workload: str) -> str:
+    return f"{workload} was not checked, because it has more than {MAX_CONTAINERS} containers."
+
+
+def _needs_selectors(rule: Rule) -> bool:
+    return _SERVICES in rule.needs or _BUDGETS in rule.needs
+
+
+def is_beyond_limits(rule: str, about: str, unjudged: Collection[str]) -> bool:
+    """Whether a scan that left these gaps may have missed a finding, because it met a limit."""
+    if rule == WEBHOOK:  # its finding doesn't say in which namespace its pods are
+        return any(gap.endswith(CROWDING) for gap in unjudged)
+    if _describe_too_large(about) in unjudged:
+        return True
+    namespace = about.partition("/")[0] if about.count("/") > 1 else ""
+    is_crowded = describe_crowding(namespace) in unjudged
+    return is_crowded and rule in RULES and _needs_selectors(RULES[rule])
 
 
 def _note_restart(subject: Subject, advice: Advice) -> Advice:
