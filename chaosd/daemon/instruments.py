@@ -12,7 +12,6 @@ from chaosd.measure.aftermath.watch import Aftermath
 from chaosd.measure.callers.watch import CallerWatch
 from chaosd.measure.kubernetes_api.meter import ApiMeter
 from chaosd.measure.sampler import KillMeter
-from chaosd.measure.traffic.bystander_errors import BystanderTraffic
 from chaosd.measure.traffic.victim_errors import RealTraffic
 from chaosd.risks.cluster import name_owner
 
@@ -35,8 +34,7 @@ def install_instruments(
             run_in_background,
             time.sleep,
         )
-    traffic = BystanderTraffic(context, api, run_in_background)
-    aftermath = Aftermath(context, reads, run_in_background, traffic)
+    aftermath = Aftermath(context, reads, run_in_background)
     instruments.bystanders = aftermath
     instruments.callers = CallerWatch(context, api, run_in_background, name_owner, own_pod)
     real_traffic = RealTraffic(context, api, run_in_background)

@@ -15,12 +15,18 @@ chances of several kills multiply.
 If each kill is watched for a minute, a weakness takes 2 failures in a row of a workload that had
 been calm for an hour, 3 for 15 minutes, and 4 for 5 minutes. Failed requests alone take 6. All
 nodes count as one victim.
+
+The eviction of one pod of several should cost nobody a request. There, Prometheus' history says for
+how long a Service had been calm, and the same rule can also fail the victim
+(:func:`count_repeats`). Among 30 Services, that takes 3 kills after two calm hours, and more after
+fewer. If the victim's own page kept answering, the weakness stays the bystander's.
 """
 
 import math
 from bisect import insort
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime, timedelta
+from itertools import filterfalse
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -35,7 +41,7 @@ from chaosd.ledger import traffic
 from chaosd.ledger.cascades import CascadePlacebos
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Intent, Result
-from chaosd.ledger.shown import Bystanders, Hurt, Shown, Weakness
+from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, Shown, Weakness
 from chaosd.text import as_sentence, several
 
 MAX_KILLS = 10
@@ -46,6 +52,11 @@ _MAX_CHANCE = 0.001
 """Falls are a weakness only if they are less likely than this to be a coincidence."""
 _MAX_CALM_SECONDS = 86_400
 """A longer calm counts no more. Otherwise one coincidence would be nearly enough."""
+_STRICTNESS = 10
+"""Errors that can fail a victim must be so many times less likely, and then once more for each
+Service that was counted. Any of those could have had them, and most have some every day."""
+_MIN_ERROR_FALLS = 3
+"""Errors in two kills can be chance even after a calm day, as a simulation has shown."""
 _HARMLESS = Bystanders(watched=1)
 """Stands for every kill that hurt nobody, to save memory."""
 _READINESS_TIMEOUT = 2.0
@@ -70,24 +81,87 @@ class Falls(Struct, frozen=True):
 
 def find_falls(kills: Sequence[Bystanders]) -> list[Falls]:
     """Count the falls of each workload that was hurt lately. ``kills`` are newest first."""
-    hurt_by_name: dict[str, list[Hurt]] = {}
-    chances: dict[str, float] = {}
+    by_name: dict[str, list[tuple[Hurt, Bystanders]]] = {}
     for age, bystanders in enumerate(kills):
         for hurt in bystanders.hurt:
-            name = hurt.workload
             # An old fall only counts beside a recent one. Otherwise it may have been fixed.
-            if age >= _CLEARING_KILLS and name not in hurt_by_name:
-                continue
-            # Requests are counted for longer than pods are watched, which gives chance more time.
-            seconds = traffic.AFTER if words.has_only_errors(hurt) else max(1, bystanders.seconds)
-            calm_seconds = min(max(0, hurt.calm), _MAX_CALM_SECONDS)
-            hurt_by_name.setdefault(name, []).append(hurt)
-            chances[name] = chances.get(name, 1.0) * seconds / (seconds + calm_seconds)
+            if age < _CLEARING_KILLS or hurt.workload in by_name:
+                by_name.setdefault(hurt.workload, []).append((hurt, bystanders))
     # The falls could have come in any of the kills, so count all ways to choose those.
     return [
-        Falls(name, tuple(hurt), len(kills), math.comb(len(kills), len(hurt)) * chances[name])
-        for name, hurt in hurt_by_name.items()
+        Falls(
+            name,
+            tuple(hurt for hurt, _ in falls),
+            len(kills),
+            math.comb(len(kills), len(falls)) * _estimate_chance(falls),
+        )
+        for name, falls in by_name.items()
     ]
+
+
+def _estimate_chance(falls: Sequence[tuple[Hurt, Bystanders]]) -> float:
+    """Return how likely a workload falls by chance in each of these kills."""
+    # A long calm says nothing against a batch job that shares the kills' schedule.
+    after_calm = sum(hurt.calm >= traffic.BEFORE for hurt, _ in falls)
+    is_enough = after_calm >= _MIN_ERROR_FALLS and any(hurt.is_specific for hurt, _ in falls)
+    trusts_history = is_enough and all(
+        words.has_only_errors(hurt) and kill.counted_seconds for hurt, kill in falls
+    )
+    chance = float(_STRICTNESS * max(1, falls[0][1].counted) if trusts_history else 1)
+    for hurt, kill in falls:
+        seconds, max_calm = float(kill.seconds), float(_MAX_CALM_SECONDS)
+        if trusts_history:
+            seconds = kill.counted_seconds
+        # Requests are counted for longer than pods are watched, which gives chance more time.
+        elif words.has_only_errors(hurt):
+            seconds, max_calm = traffic.AFTER, traffic.BEFORE
+        chance *= max(1, seconds) / (max(1, seconds) + min(max(0, hurt.calm), max_calm))
+    return chance
+
+
+def find_other_services(shown: Shown, workload: str) -> traffic.OtherServices | None:
+    """Return what was counted of other Services, if that judges the eviction of ``workload``."""
+    return shown.traffic.get(workload, traffic.Counted()).others
+
+
+def was_widespread(shown: Shown, workload: str) -> bool:
+    """Whether most other Services had errors in an eviction of ``workload``."""
+    others = find_other_services(shown, workload)
+    return others is not None and others.is_widespread
+
+
+def count_repeats(kill: Kill, earlier: Iterable[Kill]) -> int:
+    """Return in how many evictions the same workload failed requests; 0 if that may be chance.
+
+    ``kill`` must be among them. ``earlier`` are the same test, newest first.
+    """
+    own = find_other_services(kill.shown, kill.workload) or traffic.OtherServices()
+    series: list[Bystanders] = []
+    for each in (kill, *earlier):
+        others, bystanders = find_other_services(each.shown, each.workload), each.shown.bystanders
+        # A kill that couldn't be judged neither is a strike, nor ends a run of them.
+        if others is None or bystanders is None or each.shown.changes:
+            continue
+        # Errors of most Services are no strike. Only the same again makes them one.
+        if others.is_widespread == own.is_widespread:
+            hurt = tuple(filter(words.has_only_errors, bystanders.hurt))
+            series.append(replace(bystanders, hurt=hurt))
+        elif own.is_widespread:
+            series.append(_HARMLESS)
+    fallen = {hurt.workload for hurt in list_unexplained(kill.shown) if hurt.is_specific}
+    all_falls = find_falls(series[:MAX_KILLS])
+    repeated = (falls for falls in all_falls if falls.is_weakness and falls.workload in fallen)
+    return max((len(falls.hurt) for falls in repeated), default=0)
+
+
+def is_callers_fault(shown: Shown, workload: str) -> bool:
+    """Whether an evicted workload has shown that it kept serving, so that its callers should."""
+    # Most Services don't have the same fault.
+    if was_widespread(shown, workload):
+        return False
+    check = shown.checks.get(workload, ServiceCheck())
+    has_page = check.method is Method.PATH and not (check.is_health_check or check.stops_at_proxy)
+    return (has_page and check.served is Served.YES) or workload in shown.witnesses
 
 
 class Series(Struct, frozen=True, gc=False):
@@ -129,6 +203,12 @@ def find_bystander_evidence(kill: Kill) -> BystanderEvidence | None:
     # Somebody changed a workload during the kill, and a bad release hurts its neighbors too.
     if kill.shown.changes:
         return None
+    # If most Services had errors, the gateway may have stalled. That neither blames nor clears one.
+    others = find_other_services(kill.shown, kill.workload)
+    if others and others.is_widespread and not others.repeats:
+        bystanders = _without_errors(bystanders)
+        if not bystanders.hurt:
+            return None
     victim = None if kill.workload.startswith(f"{NODE}/") else kill.workload
     series = Series(nouns(kill.kind, without_drain=kill.shown.without_drain), victim)
     bystanders = bystanders if bystanders.hurt else _HARMLESS
@@ -147,7 +227,11 @@ class Cascades:
         if beside is None:
             return
         newest = self._kills.setdefault(beside.series, [])
-        insort(newest, (kill.at, beside.bystanders), key=lambda entry: -entry[0].timestamp())
+        bystanders, others = beside.bystanders, find_other_services(kill.shown, kill.workload)
+        # Such errors are the victim's finding, which has the fixes for both sides.
+        if others and not is_callers_fault(kill.shown, kill.workload):
+            bystanders = _without_errors(bystanders)
+        insort(newest, (kill.at, bystanders), key=lambda entry: -entry[0].timestamp())
         del newest[MAX_KILLS:]
 
     def weaknesses(self) -> dict[str, list[Weakness]]:
@@ -212,7 +296,17 @@ def list_unexplained(shown: Shown) -> tuple[Hurt, ...]:
 
 def has_hurt_others(shown: Shown) -> bool:
     """Whether another workload fell or hung during a kill, perhaps by chance."""
-    return bool(list_unexplained(shown) or shown.hung)
+    return bool(list_unexplained(shown) or shown.hung) or has_failing_services(shown)
+
+
+def has_failing_services(shown: Shown) -> bool:
+    """Whether other Services had errors that keep an eviction from its pass, named or not."""
+    return any(counted.others and counted.others.failing for counted in shown.traffic.values())
+
+
+def _without_errors(bystanders: Bystanders) -> Bystanders:
+    """Leave out the workloads whose requests failed while their pods stayed Ready."""
+    return replace(bystanders, hurt=tuple(filterfalse(words.has_only_errors, bystanders.hurt)))
 
 
 def _without_explained(shown: Shown) -> Bystanders | None:
@@ -232,6 +326,9 @@ def warn_of_hurt(shown: Shown) -> Iterator[str]:
     """Yield the lines of a kill's result that name other workloads that were hurt."""
     yield from _list_explanations(shown)
     bystanders = _without_explained(shown)
+    # The result's second line has said whose users got errors.
+    if bystanders and has_failing_services(shown):
+        bystanders = _without_errors(bystanders)
     if bystanders and bystanders.hurt:
         yield f"At the same time, maybe by chance: {words.describe_hurt(bystanders)}."
 

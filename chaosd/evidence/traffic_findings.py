@@ -9,10 +9,11 @@ open. That happens whenever a record is read. No finding is stored.
 
 from msgspec.structs import replace
 
+from chaosd.evidence.cascades import is_callers_fault
 from chaosd.evidence.checks.base import not_measured
 from chaosd.evidence.fixes import real_traffic as words
-from chaosd.evidence.traffic_rule import Level, judge_traffic
-from chaosd.evidence.weakness_table import FAILS, KEEPS_FAILING
+from chaosd.evidence.traffic_rule import Level, has_harm, judge_traffic
+from chaosd.evidence.weakness_table import FAILS, FAILS_CALLERS, KEEPS_FAILING
 from chaosd.ledger.shown import CheckCause, Moments, Served, ServiceCheck, Shown, Weakness
 from chaosd.ledger.traffic import Counted, RealErrors
 
@@ -29,6 +30,29 @@ def with_traffic_findings(shown: Shown, workload: str) -> Shown:
     # The counts are still awaited, or never came.
     if counted.due:
         return replace(shown, unknown=shown.unknown | {FAILS: words.NO_COUNTS})
+    return _with_callers_finding(_with_own_finding(shown, workload, counted), workload, counted)
+
+
+def _with_callers_finding(shown: Shown, workload: str, counted: Counted) -> Shown:
+    """Add what the errors of other Services say about the victim. No text names them."""
+    others, check = counted.others, shown.checks.get(workload, ServiceCheck())
+    if others is None:
+        return shown
+    if not others.failing:
+        calm = "the users of other Services got no more errors than before"
+        return replace(shown, passed=shown.passed | {FAILS_CALLERS: calm})
+    # One cause gets one finding. It is the caller's, or the victim's own requests show it better.
+    if is_callers_fault(shown, workload) or check.served is Served.NO or has_harm(counted):
+        return shown
+    if not (others.is_strike or others.repeats):
+        return shown
+    weakness = Weakness(FAILS_CALLERS, words.describe_other_services(others), words.FIX_EITHER_SIDE)
+    kept = (old for old in shown.weaknesses if old.code != FAILS_CALLERS)
+    return replace(shown, weaknesses=(*kept, weakness))
+
+
+def _with_own_finding(shown: Shown, workload: str, counted: Counted) -> Shown:
+    """Add what the errors of the victim's own Service say about it."""
     reading = judge_traffic(counted)
     if reading is None or reading.level is Level.NOTHING:
         return shown
@@ -110,5 +134,7 @@ def describe_other_kill(counted: Counted | None) -> str | None:
 
 def with_doubt(weakness: Weakness, counted: Counted | None) -> Weakness:
     """Add why a weakness in real traffic is not certain. For one that has failed no kill yet."""
+    if weakness.code == FAILS_CALLERS:
+        return replace(weakness, said=f"{weakness.said}. That may be chance")
     doubt = describe_other_kill(counted) or "That is from only one test, so it may be chance"
     return replace(weakness, said=f"{weakness.said}. {doubt}")

@@ -18,6 +18,9 @@ Errors can have other causes, so harm fails a kill only if the last such kill th
 did harm too, and no other workload was killed beside all of them. Some Services are never calm, so
 harm that was seen once also ends with any kill that would have shown the same errors, and didn't.
 
+The source's other Services are the control. If most of them failed too, it may have stalled. Such
+*widespread* errors are harm only if they repeat, since the victim may be what they all call.
+
 Harm is neither found nor ruled out if:
 
 - there were too few errors to be sure, or an eviction has less than 3 minutes of baseline
@@ -36,6 +39,7 @@ It can be found, but not ruled out, if:
 """
 
 import math
+from collections.abc import Iterable
 from enum import Enum, auto
 
 from msgspec import Struct
@@ -54,6 +58,11 @@ _MIN_BASELINE_SECONDS = 180.0
 """A shorter baseline says too little about the noise."""
 _MAX_HIDDEN_SECONDS = 5.0
 """An eviction is only calm if the noise hides no more than so many seconds of a pod's requests."""
+
+# For the control.
+_MIN_CONTROLS = 5
+_MIN_CONTROL_REQUESTS = 50
+"""A Service with fewer requests may have had none during a stall of some seconds."""
 
 # For a kill with an allowance.
 MAX_UNAVOIDABLE_SECONDS = 120.0
@@ -106,6 +115,8 @@ class Doubt(Enum):
     """Unusually many requests began, and got no response."""
     OTHER_KILL = auto()
     """Another of chaosd's kills may have caused the errors."""
+    WIDESPREAD = auto()
+    """Most other Services of the source had errors too."""
     SHARED = auto()
     """The errors may be those of another Service with a similar name."""
 
@@ -127,7 +138,26 @@ def judge_traffic(counted: Counted) -> Reading | None:
     worst = max(readings, key=lambda reading: reading.level.value, default=None)
     if worst and worst.level is Level.HARM and counted.has_other_kill:
         return replace(worst, level=Level.SUSPECT, doubt=Doubt.OTHER_KILL)
+    if worst and worst.level is Level.HARM and counted.is_widespread and not counted.follows_harm:
+        return replace(worst, level=Level.SUSPECT, doubt=Doubt.WIDESPREAD)
     return worst
+
+
+def is_widespread(services: Iterable[tuple[Requests, Requests]]) -> bool:
+    """Whether most Services had extra errors, by their requests before a kill and after it."""
+    # One Service's few errors prove nothing, but those of most Services at once do.
+    failed = [
+        after.errors > 1 + 2 * after.total * before.share
+        for before, after in services
+        if after.total >= _MIN_CONTROL_REQUESTS
+    ]
+    return len(failed) >= _MIN_CONTROLS and sum(failed) > len(failed) / 2
+
+
+def has_extra_errors(counts: SourceCounts) -> bool:
+    """Whether another Service's errors exceed its noise, in a kill that should cost none."""
+    # Any small part of its requests may need the victim. So the limit is that of countless pods.
+    return _judge_without_allowance(counts, pods=10**9).level in (Level.SUSPECT, Level.HARM)
 
 
 def has_harm(counted: Counted | None) -> bool:

@@ -462,6 +462,22 @@ FAILS = _add(
         needs_repeat=True,
     )
 )
+FAILS_CALLERS = _add(
+    WeaknessFacts(
+        code="failsCallers",
+        problem="Its callers fail real requests",
+        fix="Stop and start without errors, or fix the caller",
+        has_short_remedy=True,
+        meaning="During its evictions, your gateway or mesh counted errors for another Service"
+        " that had long been calm.",
+        page="clear-result.md#backends-without-a-gateway",
+        retest=Retest.RULES_IT_OUT,
+        explains=Explains.FAILURES,
+        fix_place=FixPlace.RELEASE,
+        onset=Onset.UNTIMED,
+        needs_repeat=True,
+    )
+)
 KEEPS_FAILING = _add(
     WeaknessFacts(
         code="keepsFailingRequests",

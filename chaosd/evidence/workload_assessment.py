@@ -217,7 +217,8 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
         if not self.aim.retests(earlier.aim):
             return False
         # Confirmed harm needs a calm kill. What may be chance needs less.
-        if earlier.may_be_chance(weakness.code) and self.lacks_real_harm_of(earlier):
+        is_doubted = weakness.code in _REAL_HARM and earlier.may_be_chance(weakness.code)
+        if is_doubted and self.lacks_real_harm_of(earlier):
             return True
         facts = facts_of_weakness(weakness.code)
         # The kill must have looked for this very weakness, and stored that it is absent.

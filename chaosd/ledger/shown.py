@@ -318,13 +318,17 @@ class Hurt(Struct, frozen=True, omit_defaults=True):
     restarts: int = 0
     """How often its containers restarted."""
     calm: int = 0
-    """For how many seconds before the kill none of its pods had changed."""
+    """For how many seconds before the kill none of its pods had changed, or it had no such errors.
+    0 if something else may explain its errors."""
     errors: int = 0
     """How many real requests to it failed, if that was more than the kill explains."""
     has_hung: bool = field(default=False, name="hasHung")
     """Whether it is a :class:`HungCaller`, whose ``errors`` are test requests. Never stored."""
     revision: tuple[str, str, str] | None = None
     """The fields of its ``Revision``; None if that is unknown."""
+    is_specific: bool = field(default=False, name="isSpecific")
+    """Whether its errors point at this victim: chaosd's own requests failed too, or it had none in
+    most kills of others, nor at that time the day before."""
 
 
 class Bystanders(Struct, frozen=True, omit_defaults=True):
@@ -341,7 +345,10 @@ class Bystanders(Struct, frozen=True, omit_defaults=True):
     why: str | None = None
     """In a few words, why some or all were not measured."""
     counted: int = 0
-    """Of how many of the watched workloads real requests were counted too, some minutes later."""
+    """Of how many Services real requests were counted too, some minutes later. Releases up
+    to 0.5.0 counted workloads."""
+    counted_seconds: int = field(default=0, name="countedSeconds")
+    """For how long they were counted if the kill should cost no errors, else 0."""
     namespaces: tuple[str, ...] = ()
     """The namespaces in which every workload was watched, except for victims and Jobs."""
 

@@ -10,7 +10,7 @@ SOON, LATE = 15.0, 75.0
 """After other kills, they are counted until these seconds after the recovery, and one scrape.
 The longer time is for requests that hang until a gateway's usual timeout of 60 s."""
 BEFORE = 600.0
-"""For how many seconds before a kill they are counted. No longer calm speaks against chance."""
+"""For how many seconds before a kill they are counted."""
 JUST_BEFORE = 60.0
 """Seconds before a kill in which errors show that a workload was failing anyway."""
 TAIL = 60.0
@@ -119,6 +119,24 @@ class AwaitedService(Struct, frozen=True, omit_defaults=True):
     """The names of its ports."""
 
 
+class OtherServices(Struct, frozen=True, rename="camel", omit_defaults=True):
+    """The errors of all other Services, in an eviction that should cost none.
+
+    It names nobody, so the result stays the same where the names of bystanders are left out.
+    """
+
+    failing: int = 0
+    """How many Services had more errors than their own noise or schedule explains."""
+    errors: int = 0
+    """How many requests to those failed."""
+    is_widespread: bool = False
+    """Whether most Services of a gateway or mesh had errors, as when it stalls."""
+    is_strike: bool = False
+    """Whether one of them had long been calm, and nothing but this kill explains its errors."""
+    repeats: int = 0
+    """In how many such kills one of them failed, this one included; 0 if that may be chance."""
+
+
 class Counted(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The real traffic of one workload in one kill."""
 
@@ -142,6 +160,11 @@ class Counted(Struct, frozen=True, rename="camel", omit_defaults=True):
     follows_harm: bool = False
     """Whether real traffic showed harm in the last kill of this kind and setup. That kill's record
     expires sooner, so this one keeps the answer. Only a kill with harm of its own asks."""
+    is_widespread: bool = False
+    """Whether most other Services of its gateway or mesh had errors too. Only a kill with harm of
+    its own asks."""
+    others: OtherServices | None = None
+    """None unless the kill was aimed at it and should cost no errors, and others were counted."""
     due: Annotated[int, Meta(ge=0, le=MAX_DUE)] | None = None
     """By how many seconds after the kill the counts will be stored; None once they are. If they
     never come, this stays, and ``sources`` has the reason if a query failed."""

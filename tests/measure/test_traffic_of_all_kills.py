@@ -10,8 +10,7 @@ from urllib.request import urlopen
 import pytest
 from msgspec.structs import replace
 
-from chaosd.api_client.cluster import ClusterClient
-from chaosd.config.model import Action, Select, TargetKind
+from chaosd.config.model import Action, TargetKind
 from chaosd.config.model import Prometheus as Server
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.cascades import find_falls
@@ -25,21 +24,16 @@ from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent, workload_hash
 from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, Shown
 from chaosd.ledger.traffic import AFTER, Counted
-from chaosd.measure.aftermath.watch import Aftermath
 from chaosd.measure.traffic.allowance import unavoidable_seconds
-from chaosd.measure.traffic.bystander_errors import MAX_SERVICES, BystanderTraffic
 from chaosd.measure.traffic.other_kills import is_mixed_with_another_kill
-from chaosd.measure.traffic.victim_errors import HitService, RealTraffic, with_due_counts
-from chaosd.sandbox.cluster import Cluster
-from chaosd.sandbox.pods import Timings
+from chaosd.measure.traffic.victim_errors import HitService, RealTraffic
 from tests.evidence.kills import KEPT
 from tests.evidence.outputs import record_of
-from tests.measure.aftermath import SELDOM
 from tests.measure.front_door.routes import install, route
+from tests.measure.traffic_shop import Shop
 from tests.outputs.witness_stories import SOUND
 from tests.support import scenarios
-from tests.support.scenes.helper_side import HELPER, HELPERS
-from tests.support.scenes.scene import Scene, configured, only, policy
+from tests.support.scenes.scene import only
 from tests.support.traffic import ask, counted
 from tests.tools.monitoring.prometheus import Prometheus
 from tests.victims.etcd.stub import Request, Stub, http
@@ -57,8 +51,6 @@ def failing(since: int, until: int, successes: float = 0, errors: float = 10) ->
 _SCRAPED_UNTIL = 2400
 """Seconds after the kill. chaosd finds counters in the newest samples, which must outlast these
 tests on a busy machine."""
-SLICES = "endpointslices.discovery.k8s.io"
-SERVICE_NAME = "kubernetes.io/service-name"
 SERVICES = {
     "quiet": failing(0, 0),
     "brief": failing(0, 3),
@@ -93,7 +85,9 @@ def newly_called(second: int) -> tuple[float, float]:
 
 
 def scrapes(killed: float) -> Iterator[str]:
-    for name, rates in (SERVICES | {"new": newly_called, "twice": killed_twice}).items():
+    # Without these, most of the gateway's Services would fail, which blames none of them.
+    controls = {f"control{number}": failing(0, 0) for number in range(12)}
+    for name, rates in (SERVICES | controls | {"new": newly_called, "twice": killed_twice}).items():
         for index, code in enumerate((200, 502)):
             labels = f'code="{code}",service="shop-{name}-80@kubernetes"'
             series = f"traefik_service_requests_total{{{labels}}}"
@@ -163,71 +157,13 @@ def test_a_name_that_no_service_can_have_finds_nothing(server: Server, service: 
     assert ask(server, service) == Shown()
 
 
-class Shop:
-    """One kill of ``victim``, among a workload for each of ``SERVICES``, in virtual time."""
-
-    def __init__(self, server: Server, killed: float, victim: str = "quiet", **keys: Any) -> None:
-        def fill(cluster: Cluster) -> None:
-            scenarios.namespace(cluster, HELPERS)
-            for name in dict.fromkeys((*SERVICES, "uncounted", victim)):
-                scenarios.deployment(cluster, "shop", name, 2, opt_in=True, stop_seconds=0)
-                scenarios.endpoints(cluster, "shop", name)
-
-        select = Select(min_age=timedelta(0), names=f"^{victim}$")
-        kills = policy(schedule=SELDOM, select=select, deadline=timedelta(seconds=60), **keys)
-        self.scene = Scene(configured(kills, helper=HELPER, prometheus=server), fill, Timings())
-        self.process = process = self.scene.process("a", without=("plan", "reload")).start()
-        self._killed = killed
-        self._waiting: list[Callable[[], None]] = []
-        api = process.connection.api
-        self.traffic = RealTraffic(process.context, api, self._waiting.append)
-        others = BystanderTraffic(process.context, api, self._waiting.append)
-        aftermath = Aftermath(process.context, ClusterClient(api), lambda do: do(), others)
-        process.context.instruments.bystanders = aftermath
-        process.process.steps = {**process.process.steps, "aftermath": aftermath.step}
-        process.wakes["aftermath"] = process.boot()
-        self.since = api.clock.boot()
-        process.attempt()
-        self.scene.run(60)
-
-    def hit(self, *names: str) -> None:
-        """End the test requests, so long ago that the real ones are counted by now."""
-        self._catch_up(130)
-        keys = (WorkloadKey("shop", "Deployment", name) for name in names)
-        services = [HitService(key, key.name, self.since, pods=2) for key in keys]
-        self.await_counts(only(self.scene), services)
-
-    def await_counts(self, intent: Intent, services: list[HitService]) -> None:
-        context, clock = self.process.context, self.process.connection.api.clock
-        context.showed(intent.id, with_due_counts(context, clock, intent, Shown(), services))
-
-    def _catch_up(self, but: float = 0) -> None:
-        passed = self.process.connection.api.clock.boot() - self.since
-        self.scene.run(time.time() - self._killed - passed - but)
-
-    def count(self) -> Shown:
-        self.count_all()
-        return only(self.scene).shown
-
-    def count_all(self) -> None:
-        """Let as much virtual time pass as has in Prometheus, and run the queries."""
-        self._catch_up()
-        self._catch_up()  # on a busy machine, the first one can take longer than a scrape
-        self.run_queries()
-
-    def forget_waiting(self) -> None:
-        """Drop the threads that have been started, as a restart does."""
-        self._waiting.clear()
-
-    def run_queries(self) -> None:
-        self.traffic.count_due()
-        while self._waiting:
-            self._waiting.pop(0)()
+def open_shop(server: Server, killed: float, victim: str = "quiet", **keys: Any) -> Shop:
+    return Shop(server, killed, victim, (*SERVICES, "uncounted"), **keys)
 
 
 def test_a_caller_that_fails_while_it_stays_ready_is_named(server: Server, killed: float) -> None:
     """Not one that fails briefly, or was failing anyway. The history waits for it."""
-    shop = Shop(server, killed)
+    shop = open_shop(server, killed)
     assert "Only readiness and restarts" in describe_bystanders(only(shop.scene).shown.bystanders)
     bystanders = shop.count().bystanders
     assert bystanders is not None
@@ -235,7 +171,7 @@ def test_a_caller_that_fails_while_it_stays_ready_is_named(server: Server, kille
     assert named == {"minute", "for-good", "one-in-three", "timeouts", "later"}
     sentence = describe_bystanders(bystanders)
     assert "shop/Deployment/minute failed 600 requests while it stayed Ready" in sentence
-    assert "counted for 6 of the watched workloads; of the others, only readiness" in sentence
+    assert "Real requests to 28 Services were counted too" in sentence
     shop.scene.run(700)
     (kill,) = shop.process.context.history.kills(pytest.fail)
     assert kill.shown.bystanders == bystanders
@@ -244,7 +180,7 @@ def test_a_caller_that_fails_while_it_stays_ready_is_named(server: Server, kille
 def test_errors_that_begin_during_a_later_kill_are_not_put_on_this_one(
     server: Server, killed: float
 ) -> None:
-    shop = Shop(server, killed)
+    shop = open_shop(server, killed)
     intent = only(shop.scene)
     at = intent.reserved_at + timedelta(seconds=55)
     other = replace(intent, id="other", workload="shop/Deployment/uncounted", reserved_at=at)
@@ -257,32 +193,13 @@ def test_errors_that_begin_during_a_later_kill_are_not_put_on_this_one(
     assert named & {"for-good", "later"} == {"for-good"}
 
 
-def test_many_services_of_one_workload_hide_no_other_workload(
-    server: Server, killed: float
-) -> None:
-    shop = Shop(server, killed)
-    cluster = shop.scene.cluster
-    (original,) = (
-        part
-        for part in cluster.all(SLICES, "shop")
-        if part["metadata"]["labels"][SERVICE_NAME] == "brief"
-    )
-    for number in range(MAX_SERVICES):
-        name = f"alias-{number}"
-        metadata = {"namespace": "shop", "name": name, "labels": {SERVICE_NAME: name}}
-        cluster.add(SLICES, {**original, "metadata": metadata})
-    bystanders = shop.count().bystanders
-    assert bystanders is not None
-    assert "shop/Deployment/minute" in {hurt.workload for hurt in bystanders.hurt}
-
-
 @pytest.mark.parametrize(
     ("action", "codes"), [(Action.EVICT, [FAILS]), (Action.CRASH, [])], ids=["evict", "crash"]
 )
 def test_seconds_of_errors_are_a_weakness_only_after_an_eviction(
     server: Server, killed: float, action: Action, codes: list[str]
 ) -> None:
-    shop = Shop(server, killed, "brief", action=action)
+    shop = open_shop(server, killed, "brief", action=action)
     shop.hit("brief")
     stored = shop.count()
     assert (stored.weaknesses, stored.passed, stored.real_errors) == ((), {}, {})
@@ -298,7 +215,7 @@ def test_seconds_of_errors_are_a_weakness_only_after_an_eviction(
 def test_the_log_says_what_real_traffic_showed(
     server: Server, killed: float, name: str, said: str
 ) -> None:
-    shop = Shop(server, killed, name)
+    shop = open_shop(server, killed, name)
     shop.hit(name)
     shop.count_all()
     assert said in shop.process.context.report.lines[-1]
@@ -322,7 +239,7 @@ def test_harm_in_two_kills_in_a_row_fails_the_second(
     server: Server, killed: float, name: str, place: str
 ) -> None:
     """The first one's errors are no noise, and the second one's record needs no other."""
-    shop = Shop(server, killed, name)
+    shop = open_shop(server, killed, name)
     second = only(shop.scene).id
     shop.hit(name)
     add_earlier_harm(shop, place, only(shop.scene))
@@ -377,7 +294,7 @@ SERVED = Shown(checks={DATABASE: KEPT})
 def test_errors_are_no_harm_if_a_kill_of_a_dependency_may_explain_them(
     server, killed, name, other, seconds, fields, level
 ):
-    shop = Shop(server, killed, name)
+    shop = open_shop(server, killed, name)
     own = only(shop.scene).id
     shop.hit(name)
     add_other_kill(shop, other, seconds, **fields)
@@ -396,7 +313,7 @@ def test_errors_are_no_harm_if_a_kill_of_a_dependency_may_explain_them(
 def test_the_other_kill_is_named_unless_it_is_of_another_namespace(
     server: Server, killed: float, other: str, target: TargetKind, name: str | None
 ) -> None:
-    shop = Shop(server, killed, "brief")
+    shop = open_shop(server, killed, "brief")
     own = only(shop.scene).id
     shop.hit("brief")
     add_other_kill(shop, other, 1, target=target)
@@ -407,7 +324,7 @@ def test_the_other_kill_is_named_unless_it_is_of_another_namespace(
 def test_harm_does_not_repeat_if_another_namespace_lost_the_same_workload_each_time(
     server: Server, killed: float, earlier: str, is_repeat: bool
 ) -> None:
-    shop = Shop(server, killed, "brief")
+    shop = open_shop(server, killed, "brief")
     intent = only(shop.scene)
     shop.hit("brief")
     add_other_kill(shop, THEIRS, 1)
@@ -426,7 +343,7 @@ def test_harm_does_not_repeat_if_another_namespace_lost_the_same_workload_each_t
 def test_errors_blame_nobody_if_traefik_has_one_name_for_two_services(
     server: Server, killed: float, namespace: str, service: str, level: Level
 ) -> None:
-    shop = Shop(server, killed, "web-api")
+    shop = open_shop(server, killed, "web-api")
     scenarios.deployment(shop.scene.cluster, namespace, service, 1)
     scenarios.endpoints(shop.scene.cluster, namespace, service)
     shop.hit("web-api")
@@ -434,7 +351,7 @@ def test_errors_blame_nobody_if_traefik_has_one_name_for_two_services(
 
 
 def test_errors_are_no_harm_if_a_namesake_cant_be_ruled_out(server: Server, killed: float) -> None:
-    shop = Shop(server, killed, "web-api")
+    shop = open_shop(server, killed, "web-api")
     shop.scene.fault(do="status", status=403, path="namespaces/shop-web/", count=99)
     shop.hit("web-api")
     assert level_of(read_traffic(shop, only(shop.scene).id)) is Level.SUSPECT
@@ -443,7 +360,7 @@ def test_errors_are_no_harm_if_a_namesake_cant_be_ruled_out(server: Server, kill
 def test_a_bystander_is_not_named_for_the_errors_of_a_namesake(
     server: Server, killed: float
 ) -> None:
-    shop = Shop(server, killed, "quiet")
+    shop = open_shop(server, killed, "quiet")
     scenarios.deployment(shop.scene.cluster, "shop-for", "good", 1)
     scenarios.endpoints(shop.scene.cluster, "shop-for", "good")
     bystanders = shop.count().bystanders
@@ -464,7 +381,7 @@ def test_a_bystander_is_not_named_for_the_errors_of_a_namesake(
 def test_envoy_gateway_counts_only_the_rules_that_lead_to_the_service(
     server: Server, killed: float, backends: list[Any], level: Level | None
 ) -> None:
-    shop = Shop(server, killed, "routed")
+    shop = open_shop(server, killed, "routed")
     rules = [{"backendRefs": references} for references in backends]
     install(shop.scene.cluster, route("shop/routed") | {"spec": {"rules": rules}})
     shop.hit("routed")
@@ -472,7 +389,7 @@ def test_envoy_gateway_counts_only_the_rules_that_lead_to_the_service(
 
 
 def test_envoy_gateway_counts_a_route_of_any_name(server: Server, killed: float) -> None:
-    shop = Shop(server, killed, "cart")
+    shop = open_shop(server, killed, "cart")
     rules = [{"backendRefs": [{"name": name}]} for name in ("api", "cart")]
     install(shop.scene.cluster, route("shop/routed") | {"spec": {"rules": rules}})
     shop.hit("cart")
@@ -493,19 +410,19 @@ def test_a_prometheus_that_lost_its_data_gets_time_to_find_the_counters(
         return http({"status": "success", "data": {"resultType": "vector", "result": result}})
 
     with Stub(answer) as stub:
-        shop = Shop(Server(url=stub.url, alerts="none"), time.time() - AFTER)
+        shop = open_shop(Server(url=stub.url, alerts="none"), time.time() - AFTER)
         shop.hit("quiet")
         assert shop.count().traffic_due
         shop.scene.run(125)
         shop.run_queries()
-    assert only(shop.scene).shown.traffic == {"shop/Deployment/quiet": Counted()}
+    assert only(shop.scene).shown.traffic == {"shop/Deployment/quiet": Counted(pods=2)}
 
 
 @pytest.mark.parametrize("name", ["brief", "uncounted"])
 def test_the_result_waits_until_real_traffic_is_counted(
     server: Server, killed: float, name: str
 ) -> None:
-    shop = Shop(server, killed, name)
+    shop = open_shop(server, killed, name)
     clock = shop.process.context.clock
     shop.hit(name)
     assert not is_complete(only(shop.scene), clock.now())
@@ -516,7 +433,7 @@ def test_the_result_waits_until_real_traffic_is_counted(
 def test_a_clock_that_was_ahead_at_the_kill_leaves_the_ledger_readable(
     server: Server, killed: float
 ) -> None:
-    shop = Shop(server, killed, "brief")
+    shop = open_shop(server, killed, "brief")
     intent = only(shop.scene)
     ahead = replace(intent, reserved_at=intent.reserved_at + timedelta(hours=1))
     service = HitService(WorkloadKey.parse(intent.workload), "brief", shop.since)
@@ -526,7 +443,7 @@ def test_a_clock_that_was_ahead_at_the_kill_leaves_the_ledger_readable(
 
 def test_counts_that_come_after_the_result_are_dropped(server: Server, killed: float) -> None:
     """Or the history would contradict the exit code."""
-    shop = Shop(server, killed, "brief")
+    shop = open_shop(server, killed, "brief")
     shop.hit("brief")
     shop.traffic.count_due()
     shop.scene.run(400)
@@ -547,7 +464,7 @@ def test_a_failing_prometheus_clears_no_workload_and_says_why(
 ) -> None:
     data = {"resultType": "vector", "result": [{"metric": {}, "value": [1, "5000"]}]}
     with Stub(http({"status": "success", "data": data} | answer)) as stub:
-        shop = Shop(Server(url=stub.url, alerts="none"), time.time() - AFTER)
+        shop = open_shop(Server(url=stub.url, alerts="none"), time.time() - AFTER)
         shop.hit("quiet")
         shop.count_all()
     shop.scene.run(400)
@@ -555,7 +472,7 @@ def test_a_failing_prometheus_clears_no_workload_and_says_why(
     assert is_complete(intent, shop.process.context.clock.now())
     assert not judge_figures(record_of(intent)).passed
     assert why in assess_intent(intent).workloads[intent.workload].checks.result.why
-    assert f"not measured ({why})" in describe_bystanders(intent.shown.bystanders)
+    assert "not requests" in describe_bystanders(intent.shown.bystanders)
 
 
 @pytest.mark.parametrize("failing_query", ["time", "count_over_time", "last_over_time", "resets"])
@@ -569,7 +486,7 @@ def test_a_failed_query_is_tried_again(server: Server, killed: float, failing_qu
             return http(response.read())
 
     with Stub(forward) as stub:
-        shop = Shop(Server(url=stub.url, alerts="none"), killed, "brief")
+        shop = open_shop(Server(url=stub.url, alerts="none"), killed, "brief")
         shop.forget_waiting()
         shop.hit("brief")
         assert shop.count().traffic_due
@@ -580,7 +497,7 @@ def test_a_failed_query_is_tried_again(server: Server, killed: float, failing_qu
 
 
 def test_the_next_leader_finishes_the_count(server: Server, killed: float) -> None:
-    shop = Shop(server, killed, "brief")
+    shop = open_shop(server, killed, "brief")
     shop.hit("brief")
     shop.traffic.count_due()
     shop.forget_waiting()
@@ -595,7 +512,7 @@ def test_a_try_that_hung_leaves_the_counts_of_another_leader() -> None:
 
     finished = {"shop/Deployment/quiet": counted(0)}
     with Stub(fail_late) as stub:
-        shop = Shop(Server(url=stub.url, alerts="none"), time.time() - AFTER)
+        shop = open_shop(Server(url=stub.url, alerts="none"), time.time() - AFTER)
         shop.forget_waiting()
         shop.hit("quiet")
         shop.run_queries()
@@ -603,7 +520,7 @@ def test_a_try_that_hung_leaves_the_counts_of_another_leader() -> None:
 
 
 def test_real_errors_withdraw_the_pass_of_a_drained_workload(server: Server, killed: float) -> None:
-    shop = Shop(server, killed)
+    shop = open_shop(server, killed)
     names = ("brief", "sick")
     checks = {f"shop/Deployment/{name}": ServiceCheck(Served.YES) for name in names}
     shop.process.context.showed(only(shop.scene).id, Shown(checks=checks))
@@ -617,7 +534,7 @@ def test_real_errors_withdraw_the_pass_of_a_drained_workload(server: Server, kil
 
 @pytest.fixture(scope="module")
 def eviction(server: Server, killed: float) -> Intent:
-    return only(Shop(server, killed).scene)
+    return only(open_shop(server, killed).scene)
 
 
 def test_what_each_kind_of_kill_must_cost(eviction: Intent) -> None:
@@ -653,7 +570,7 @@ def test_errors_must_repeat_more_often_than_restarts(kills: int, is_weakness: bo
 def test_a_stores_witness_excuses_errors_only_for_the_outage_that_it_saw(
     server, killed, service, outage, outcome
 ):
-    shop = Shop(server, killed, service)
+    shop = open_shop(server, killed, service)
     intent = only(shop.scene)
     name = intent.workload
     own_calls = ServiceCheck(Served.NO, method=Method.CONNECTIONS, tries=99, failed=40, seconds=4)

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace as replace_fields
 
 from chaosd.config.model import Prometheus as Server
 from chaosd.evidence.weakness_table import FAILS, KEEPS_FAILING
@@ -14,8 +15,13 @@ from chaosd.http import Client
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.traffic import AFTER
 from chaosd.measure.traffic.count import Window, count_service
-from chaosd.measure.traffic.prometheus import Store
-from chaosd.measure.traffic.sources import is_traefik_name_of
+from chaosd.measure.traffic.prometheus import RequestCounter, Store
+from chaosd.measure.traffic.sources import (
+    SOURCES,
+    guess_namespaces,
+    is_traefik_name_of,
+    selectors_for_all,
+)
 from tests.support.traffic import ask
 from tests.tools.monitoring.prometheus import Prometheus
 
@@ -165,6 +171,7 @@ SERIES: dict[str, Curve] = {
     istio("peers", 'instance="victim"'): lambda second: steady(second) if second < 30 else None,
     istio("peers", 'instance="other"'): steady,
     istio("mesh-unscraped", 'instance="a"'): lambda second: steady(second) if second < 30 else None,
+    traefik(r"odd\"} or vector(1) #\\@file", 502): burst,
     nginx("young", 200): lambda second: steady(second) if second > -100 else None,
     'envoy_http_downstream_rq_xx{envoy_response_code_class="5"}': burst,
 }
@@ -211,11 +218,36 @@ def test_unrelated_errors_are_not_counted(server: Server, service: str) -> None:
     assert FAILS in shown(server, service).passed
 
 
+@pytest.mark.parametrize(
+    "service", ["grpc", "cut", "rpc", "l7", "shed", "shed-envoy", "reset-37", *TRAEFIK_NAMES]
+)
+def test_a_survey_of_all_services_has_each_ones_errors(server: Server, service: str) -> None:
+    without_clusters = Server(url=server.url, cluster_labels='cluster=""')
+    with closing(Client()) as client:
+        store = Store(client, without_clusters, time.time() - KILLED - AFTER)
+        counter = store.find_counters("shop", service)[0]
+        of_all = replace_fields(counter, selectors=tuple(selectors_for_all(counter.source)))
+        everybody = store.survey(of_all, AFTER)
+        (own,) = (each for each in everybody if store.includes(counter.selectors, each))
+        timeline = store.read(own.counter, 0, AFTER)
+    assert (own.after.errors, sum(timeline.errors.values())) == (37, 37)
+    assert "shop" in guess_namespaces(own.name)
+
+
 def test_gateways_that_share_a_metric_each_keep_their_counter(server: Server) -> None:
     with closing(Client()) as client:
         store = Store(client, server, time.time() - KILLED - AFTER)
         names = [counter.source.name for counter in store.find_counters("shop", "both")]
     assert names == ["Envoy Gateway", "Contour", "kgateway"] * 2
+
+
+def test_a_name_from_the_metrics_stays_text_in_a_query(server: Server) -> None:
+    with closing(Client()) as client:
+        store = Store(client, server, time.time() - KILLED - AFTER)
+        (source,) = (each for each in SOURCES if each.is_fallback)
+        counter = RequestCounter(source, ('service=~"odd.*"',), 30)
+        (odd,) = store.survey(counter, AFTER)
+        assert sum(store.read(odd.counter, 0, AFTER).errors.values()) == 37
 
 
 def test_a_prometheus_that_was_down_since_before_the_kill_leaves_a_gap(server: Server) -> None:

@@ -347,8 +347,7 @@ class _Kill:
         api = SimpleNamespace(clock=ServerClock(lambda: after(now), lambda: now))
         counting, intent = RealTraffic(self, api, _call), read_intents(self)[ID]
         targets = counting._find_targets(intent, _Progress(), client, server)
-        traffic = counting._count(intent, targets, client, server)
-        self.showed(ID, Shown(traffic=traffic))
+        self.showed(ID, counting._count(intent, targets, client, server) or Shown())
 
 
 def _call(work: Callable[[], None]) -> None:

@@ -26,6 +26,7 @@ from chaosd.evidence.checks.frozen_pod_callers import CallersCheck
 from chaosd.evidence.checks.kept_connection import KeptConnectionCheck
 from chaosd.evidence.checks.kubernetes_api import KubernetesApiCheck
 from chaosd.evidence.checks.missing_counts import MissingCountsCheck
+from chaosd.evidence.checks.other_services import OtherServicesCheck
 from chaosd.evidence.checks.real_traffic import RealTrafficCheck
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.traffic_findings import doubt_drained_checks, with_traffic_findings
@@ -48,6 +49,7 @@ ADDITIONAL_CHECKS: list[type[AdditionalCheck]] = [
     FrontDoorCheck,
     CallersCheck,
     KeptConnectionCheck,
+    OtherServicesCheck,
     RealTrafficCheck,
 ]
 _BY_EXTENT: dict[Extent, type[Check]] = {Extent.LEADER: FailoverCheck, Extent.ALL: AllPodsCheck}

@@ -9,9 +9,10 @@ mean, and any ``doubt`` that keeps them from blaming or clearing the workload.
 """
 
 import math
+from collections.abc import Sequence
 
 from chaosd.evidence.traffic_rule import Doubt, Level, Reading
-from chaosd.ledger.traffic import Counted, SourceCounts
+from chaosd.ledger.traffic import Counted, OtherServices, SourceCounts
 from chaosd.text import several
 
 FIX_STOP = (
@@ -33,7 +34,14 @@ FIX_EITHER = (
 FIX_AFTER_OUTAGE = (
     "Check whether a restarted pod is Ready before it can serve, and whether callers reconnect."
 )
+FIX_EITHER_SIDE = (
+    "Fix this workload or its caller. Here, add a preStop sleep, exit gracefully on SIGTERM, and"
+    " make the readiness probe fail until the pod can serve. In the caller, reconnect after an"
+    " error. To tell which it is, name a path of this workload in chaosd.io/check-path, run"
+    " `chaosd forgive` for it, and test again: if that path keeps answering, fix the caller."
+)
 NO_COUNTS = "it hasn't received Prometheus' counts for a kill"
+_MAX_NAMES = 2
 _DOUBTS = {
     Doubt.UNREAD: "{why}",
     Doubt.UNCLEAR: "no clear result: {figures}",
@@ -48,6 +56,8 @@ _DOUBTS = {
     Doubt.UNANSWERED: "{source} counted no response to {extra:,} requests, so callers may have"
     " timed out",
     Doubt.OTHER_KILL: "{figures}, but {other_kill}",
+    Doubt.WIDESPREAD: "{figures}, but most other Services had errors too, so {source} itself may"
+    " have stalled",
     Doubt.SHARED: "{figures}, but they may be those of another Service with a similar name",
 }
 
@@ -120,6 +130,19 @@ def name_other_kill(counted: Counted, reading: Reading | None) -> str | None:
     else:
         return None
     return f"chaosd was {activity} at that time, which may have caused the errors"
+
+
+def describe_other_services(others: OtherServices, names: Sequence[str] = ()) -> str:
+    """Say whose users got errors. Services without one of the ``names`` are only counted."""
+    whose = [*names[:_MAX_NAMES]]
+    if (unnamed := others.failing - len(whose)) > 0:
+        whose.append(several(unnamed, "other Service"))
+    errors = f"users of {' and '.join(whose)} got {several(others.errors, 'error')}"
+    return (
+        f"{errors}, as in {several(others.repeats - 1, 'earlier such test')}"
+        if others.repeats
+        else errors
+    )
 
 
 def count_errors(counts: SourceCounts) -> str:

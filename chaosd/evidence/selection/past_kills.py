@@ -24,7 +24,13 @@ from msgspec import Struct
 from msgspec.structs import astuple, replace
 
 from chaosd.evidence.assessment import assess, assess_intent
-from chaosd.evidence.cascades import MAX_KILLS, BystanderEvidence, Series, find_bystander_evidence
+from chaosd.evidence.cascades import (
+    MAX_KILLS,
+    BystanderEvidence,
+    Series,
+    find_bystander_evidence,
+    has_failing_services,
+)
 from chaosd.evidence.checks.service import follows_pod
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.fleet.finding import Finding
@@ -210,7 +216,7 @@ def summarize_kill(kill: Kill, zone: str = "UTC", dictionary: bytes = b"") -> It
     assessment = assess(kill)
     intended = FailureKind(kill.planned or kill.action)
     freeze, beside = summarize_freeze(kill), find_bystander_evidence(kill)
-    has_fall = beside is not None and bool(beside.bystanders.hurt)
+    has_fall = bool(beside and beside.bystanders.hurt) or has_failing_services(kill.shown)
     # The workload that a kill was aimed at has had its turn in the queue, even without a result.
     if target not in assessment.workloads:
         turn = PastKill(kill.id, target, intended, kill.at, policy, revision)

@@ -16,7 +16,7 @@ from datetime import UTC
 
 from chaosd.actions import facts_of
 from chaosd.evidence.assessment import Assessment, Caveat, has_callers, list_unproven
-from chaosd.evidence.cascades import list_unexplained
+from chaosd.evidence.cascades import has_failing_services, has_hurt_others, is_callers_fault
 from chaosd.evidence.coverage import OPEN_CONNECTIONS
 from chaosd.evidence.fixes.fix_list import Fix, fixes_after
 from chaosd.evidence.outcome import Outcome
@@ -56,6 +56,11 @@ _REPEAT_ALONE = "repeat the test while no other one runs"
 _FIND_EVICTOR = (
     "Next: find out what removed the pods that chaosd didn't evict. The Events of their namespaces,"
     " and the logs of the autoscaler and the descheduler, may say."
+)
+_REPEAT_FOR_CALLERS = "Next: repeat the test, to see whether those errors come back."
+_CHECK_CALLERS = (
+    "Next: if they call this workload, check that they reconnect to it after an error. Then repeat"
+    " the test."
 )
 _LET_JOBS_FINISH = (
     "On SIGTERM, make the worker finish its jobs or return them to the queue, and then exit."
@@ -191,6 +196,8 @@ def _step_after_pass(kill: Kill, assessment: Assessment, workload: str) -> str:
         return "Next: find out what interfered, and repeat the test."
     if workload == kill.workload and (unproven := list_unproven(kill)):
         return f"Next: repeat the test, because it is unclear whether it hit {listed(unproven)}."
+    if has_failing_services(kill.shown):
+        return _CHECK_CALLERS if is_callers_fault(kill.shown, workload) else _REPEAT_FOR_CALLERS
     if hurt := _find_hurt_by_drain(kill, assessment):
         whose = "it" if hurt.workload == workload else hurt.workload
         return (
@@ -235,8 +242,8 @@ def _has_warning(kill: Kill) -> bool:
     """Whether another line of the result names a problem, so that this one mustn't reassure."""
     drain = kill.shown.partial_drain
     has_forecast = drain and any(describe_full_drain(drain))
-    has_harm = list_unexplained(kill.shown) or has_unexplained_errors(kill.shown)
-    return bool(has_forecast or has_harm or kill.shown.hung)
+    has_harm = has_hurt_others(kill.shown) or has_unexplained_errors(kill.shown)
+    return bool(has_forecast or has_harm)
 
 
 def _describe_fix(kill: Kill, assessment: Assessment, fixes: Sequence[Fix], workload: str) -> str:

@@ -51,6 +51,7 @@ class PodState(Struct, frozen=True, gc=False):
     is_ready: bool
     ready_since: datetime | None
     restarts: int
+    created: datetime
     changed_at: datetime
     """When it was created, last changed its readiness, or last started a container."""
     revision: tuple[str | None, ...]
@@ -101,15 +102,6 @@ class Victims(Struct, frozen=True):
         return str(key) in self.workloads or any(uid in self.uids for uid in pod_uids)
 
 
-class Calm(Struct, frozen=True):
-    """A workload whose pods were all calm before a kill."""
-
-    uids: frozenset[str]
-    """The UIDs of its pods."""
-    seconds: int
-    """For how long none of them had changed."""
-
-
 def compare(
     before: Snapshot, after: Snapshot, victims: Victims, killed_at: datetime, now: datetime
 ) -> Bystanders:
@@ -150,23 +142,14 @@ def compare(
     )
 
 
-def find_calm(before: Snapshot, victims: Victims, killed_at: datetime) -> dict[WorkloadKey, Calm]:
-    """Return the workloads whose pods were all calm before a kill, and were all left alone by it.
-
-    Their real requests are counted some minutes later, if Prometheus is configured.
-    """
-    calm = {}
-    for key, pods in before.workloads.items():
-        # Compared with itself, a snapshot shows only a rollout or deletion that was under way.
-        if victims.has_workload(key, pods) or _is_changing(pods, pods):
-            continue
-        if all(_is_calm(pod, victims, killed_at) for pod in pods.values()):
-            calm[key] = Calm(frozenset(pods), _calm_seconds(pods.values(), killed_at))
-    return calm
+def has_rolled_out(pods: Mapping[str, PodState], killed_at: datetime) -> bool:
+    """Whether a workload with these pods has got new ones since shortly before a kill."""
+    # Compared with themselves, they show only a rollout or deletion that is still under way.
+    return _is_changing(pods, pods) or any(pod.created > killed_at - CALM for pod in pods.values())
 
 
-def with_errors(bystanders: Bystanders, failing: Iterable[Hurt], counted: int) -> Bystanders:
-    """Add to a comparison the workloads whose real requests failed, of ``counted`` workloads."""
+def with_errors(bystanders: Bystanders, failing: Iterable[Hurt]) -> Bystanders:
+    """Add to a comparison the workloads whose real requests failed."""
     hurt_by_name = {hurt.workload: hurt for hurt in bystanders.hurt}
     for hurt in failing:
         known = hurt_by_name.get(hurt.workload, hurt)
@@ -174,8 +157,9 @@ def with_errors(bystanders: Bystanders, failing: Iterable[Hurt], counted: int) -
     all_hurt = tuple(hurt_by_name.values())
     # The workloads beyond the limit have no names, so the two numbers may count the same ones.
     more = max(bystanders.more, len(all_hurt[MAX_HURT:]))
-    counted = min(counted, bystanders.watched)
-    return replace(bystanders, hurt=all_hurt[:MAX_HURT], more=more, counted=counted)
+    # They may be in a namespace whose pods weren't compared.
+    watched = max(bystanders.watched, len(all_hurt))
+    return replace(bystanders, watched=watched, hurt=all_hurt[:MAX_HURT], more=more)
 
 
 def _is_calm(pod: PodState, victims: Victims, killed_at: datetime) -> bool:
@@ -336,6 +320,7 @@ def _state_of(pod: Pod) -> PodState:
         is_ready=pod.ready,
         ready_since=pod.ready_since,
         restarts=pod.restarts,
+        created=pod.created,
         changed_at=max(pod.started, pod.ready_since or pod.created),
         revision=tuple(map(pod.labels.get, _REVISION_LABELS)),
         images=tuple(container.image for container in pod.containers),

@@ -31,17 +31,14 @@ from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import PROBED, Intent, Ledger, Result
 from chaosd.ledger.shown import Bystanders, Failover, Shown
 from chaosd.measure.aftermath.bystanders import (
-    Calm,
     Snapshot,
     Victims,
     compare,
-    find_calm,
     read_after,
     read_before,
     with_owners,
 )
 from chaosd.measure.aftermath.failover import Memory, Reading, follow_failover, unmeasured
-from chaosd.measure.traffic.bystander_errors import BystanderTraffic
 from chaosd.reasons import Code, Reason
 from chaosd.text import clipped
 from chaosd.victims.control_plane.instances import read_instance_pods
@@ -67,9 +64,7 @@ class Aftermath:
         context: Context,
         reads: ClusterClient,
         start: Callable[[Callable[[], None]], None],
-        traffic: BystanderTraffic | None = None,
     ) -> None:
-        self._traffic = traffic
         self._context = context
         self._reads = reads
         self._start = start
@@ -79,8 +74,6 @@ class Aftermath:
         # Results are kept until the ledger has them, because a write may fail.
         self._unstored_failovers: dict[str, Failover] = {}
         self._unstored_bystanders: dict[str, Bystanders] = {}
-        # The bystanders whose real requests are yet to be counted.
-        self._calm: dict[str, dict[WorkloadKey, Calm]] = {}
 
     def begin(self, intent: Intent) -> None:
         """Start the first read of other workloads, right before the kill. Returns at once."""
@@ -108,7 +101,6 @@ class Aftermath:
         ]
         self._follow_failovers(kills)
         self._compare_bystanders(kills, ledger, now)
-        self._count_requests(kills)
         self._end_first_reads(ledger, now)
         return context.after(_BUSY_POLL_SECONDS if self._open_failovers else _IDLE_POLL_SECONDS)
 
@@ -183,18 +175,7 @@ class Aftermath:
             return Bystanders(why="chaosd could not read them again in time")
         victims = Victims.around(intent, ledger.all_intents())
         bystanders = compare(before, after, victims, intent.reserved_at, clock.now())
-        if bystanders.watched and not intent.placebo:
-            self._calm[intent.id] = find_calm(before, victims, intent.reserved_at)
         return with_owners(self._reads, bystanders)
-
-    def _count_requests(self, kills: list[Intent]) -> None:
-        """Start counting the errors that the bystanders' real clients got, once for each kill."""
-        for intent in kills:
-            # The counts are added to the comparison, so they wait until the ledger has that.
-            if self._traffic and intent.shown.bystanders and intent.id in self._calm:
-                self._traffic.count_bystanders(intent, self._calm[intent.id])
-        waiting = self._unstored_bystanders
-        self._calm = {id_: calm for id_, calm in self._calm.items() if id_ in waiting}
 
     def _end_first_reads(self, ledger: Ledger, now: datetime) -> None:
         """Compare for the placebo runs that are over, and forget the reads that no kill needs."""

@@ -4,8 +4,9 @@ chaosd's own test requests can miss what users see. So, if Prometheus is configu
 asks it how the request counters of a Service grew before and after the kill. This package stores
 those figures in the kill's record, and :mod:`chaosd.evidence.traffic_rule` judges them.
 
-- ``victim_errors`` runs all this for the workloads that a kill hit. Read it first.
-- ``bystander_errors`` does so for the workloads that the kill didn't hit.
+- ``victim_errors`` runs all this for each kill, and stores the counts. Read it first.
+- ``bystander_errors`` counts the Services that the kill didn't hit, and ``calm`` says how unusual
+  their errors are.
 - ``sources`` lists the gateways and meshes, with their metrics, and ``prometheus`` queries
   Prometheus.
 - ``namesakes`` checks that a metric doesn't include another Service with a similar name.

@@ -1,20 +1,21 @@
-"""Some minutes after a kill, counts the errors of *bystanders*: workloads that the kill didn't hit.
+"""Counts the errors of *bystanders*: the Services of workloads that a kill didn't hit.
 
-A workload that calls the victim can fail its own clients while it stays Ready, so comparing its
-pods isn't enough. After that comparison, :meth:`BystanderTraffic.count_bystanders` gets the *calm*
-workloads, whose pods were Ready and unchanged before the kill. For each that has a Service of its
-own, it asks Prometheus what gateways and meshes counted.
+A workload that calls the victim can fail its own clients while it stays Ready, and a backend has no
+counter at the gateway at all. So :class:`BystanderCount` *surveys* all Services of each gateway and
+mesh, in any namespace. It then reads the few with the most unusual errors step by step, and looks
+up their workloads. ``victim_errors`` decides when that is due, and stores the result.
 
-Errors that began before the kill, or after a later one, are ignored. Others are added to the kill's
-record, its *intent*, if there are more than the kill must cost. That doesn't change this kill's
-result: :mod:`chaosd.evidence.cascades` reports a bystander that is hurt again and again.
+The eviction of one pod of several should cost nobody a request, so any errors beyond a Service's
+noise count. After other kills, callers may pass on errors until the victim has recovered. Only
+those beyond that *allowance* count, and they don't change the kill's result.
+:mod:`chaosd.evidence.cascades` decides whether errors repeat beyond chance.
 """
 
-from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import closing
-from itertools import chain, islice
-from threading import Event
+import math
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import cache
+from itertools import chain
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -22,221 +23,224 @@ from msgspec.structs import replace
 from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.api_client.resources import ENDPOINT_SLICES
-from chaosd.calls import CallFailed, Forbidden
+from chaosd.evidence.cascades import was_widespread
 from chaosd.evidence.traffic_rule import (
-    MAX_UNAVOIDABLE_SECONDS,
     Level,
-    find_unanswered,
+    has_extra_errors,
     is_clearly_worse,
+    is_widespread,
     judge_with_allowance,
 )
-from chaosd.http import Client, Deadline
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.history.records import Kill
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import Bystanders, Hurt, Shown
-from chaosd.ledger.traffic import AFTER, BEFORE, MAX_PORTS
-from chaosd.measure.aftermath.bystanders import Calm, Victims, with_errors, with_owners
-from chaosd.measure.client.dial import StartThread
-from chaosd.measure.service.services import ServiceSlice
-from chaosd.measure.timing import to_boot
+from chaosd.ledger.shown import MAX_HURT, Bystanders, Hurt
+from chaosd.ledger.traffic import BEFORE, OtherServices, SourceCounts
+from chaosd.measure.aftermath.bystanders import (
+    Snapshot,
+    Victims,
+    has_rolled_out,
+    read_after,
+    with_errors,
+    with_owners,
+)
+from chaosd.measure.service.services import SERVICE_NAME_LABEL, ServiceSlice
 from chaosd.measure.traffic.allowance import unavoidable_seconds_of_callers
-from chaosd.measure.traffic.count import Window, count_steps, steps_between, summarize
+from chaosd.measure.traffic.calm import LOOKBACK_SECONDS, MINUTE, judge_past, weigh_fall
+from chaosd.measure.traffic.count import (
+    MAX_LOOKBACK_SECONDS,
+    Window,
+    count_steps,
+    steps_between,
+    summarize,
+)
+from chaosd.measure.traffic.earlier_kills import time_all_kills
 from chaosd.measure.traffic.namesakes import Namesakes
-from chaosd.measure.traffic.other_kills import seconds_until_next_kill
+from chaosd.measure.traffic.other_kills import is_under_way, seconds_until_next_kill
 from chaosd.measure.traffic.prometheus import (
     STEP,
-    IncompleteError,
     InDoubtError,
     RequestCounter,
     Store,
-    describe_failure,
+    Surveyed,
+    Timeline,
 )
-from chaosd.measure.traffic.victim_errors import Process, find_prometheus, read_intents
+from chaosd.measure.traffic.sources import selectors_for_all
 
-MAX_SERVICES = 50
-"""Of how many Services of other workloads the requests are counted after one kill."""
-_MAX_SERVICES_EACH = 5
-"""How many Services of one workload are counted, so that it can't use up ``MAX_SERVICES``."""
-_MAX_SLICES = 500
-"""How many EndpointSlices of one namespace are read."""
-_MAX_SECONDS = 60.0
-"""Real seconds after which no further Service is asked about."""
-_PAUSES_BEFORE_TRIES = (0.0, 1.0, 5.0)
-"""In seconds. They are short, because the history waits only two minutes for these counts."""
+_MIN_ERRORS = 3
+"""No rule makes anything of fewer errors."""
+_STRIKE_CALM_SECONDS = 3600
+"""After a shorter calm, a Service's errors only withhold the pass, and are no finding."""
 
 
-class _ErrorCounter(Struct, frozen=True):
-    """Counts the errors of one Service after another, for one kill. Methods raise CallFailed."""
-
-    store: Store
-    namesakes: Namesakes
-    """Finds a Service's counters, and keeps those of Services with similar names apart."""
-    allowed_seconds: float
-    """For how long the kill may cost a bystander all its requests."""
-    alone_seconds: float
-    """For how long after the kill no other one began."""
-
-    def count(self, namespace: str, service: str, port_names: Sequence[str]) -> int | None:
-        """Return a Service's errors if the kill doesn't explain them, else 0; None if unknown."""
-        counters = self.namesakes.find_counters(namespace, service, port_names)
-        error_counts = []
-        is_in_doubt = False
-        for counter in counters:
-            try:
-                if (errors := self._count_source(counter)) is not None:
-                    error_counts.append(errors)
-            except InDoubtError:
-                is_in_doubt = True
-        # Each gateway or mesh sees other callers, so one can't clear what another leaves in doubt.
-        if is_in_doubt and not any(error_counts):
-            return None
-        return max(error_counts, default=None)
-
-    def _count_source(self, counter: RequestCounter) -> int | None:
-        """Return the errors that one gateway or mesh counted, or 0 if the kill explains them.
-
-        Returns None if it saw too little traffic to tell. Raises InDoubtError.
-        """
-        timeline = self.store.read(counter, BEFORE + counter.scrape_seconds + STEP, AFTER)
-        counts = summarize(timeline, counter, Window(), AFTER)
-        level = judge_with_allowance(counts, self.allowed_seconds).level
-        if level is Level.NOTHING:
-            return None
-        # Few errors clear a Service only if no request is missing from the counts.
-        may_lack_requests = counts.has_gap or find_unanswered(counts, self.allowed_seconds)
-        if level is Level.CALM and not may_lack_requests:
-            return 0
-        # Many blame it only if they can't be those of a Service with a similar name.
-        if level is not Level.HARM or counts.may_be_shared:
-            raise InDoubtError("no clear result")
-        before_next_kill = count_steps(timeline, steps_between(0, max(1.0, self.alone_seconds)))
-        if not is_clearly_worse(before_next_kill, counts.before.share):
-            raise InDoubtError("its requests began to fail during a later kill")
-        return round(counts.after.errors)
+def _survey_others(
+    store: Store, counter: RequestCounter, own: Sequence[RequestCounter], seconds: float
+) -> list[Surveyed]:
+    """Survey a counter for the ``seconds`` after a kill, without the victim's ``own`` Service."""
+    alike = (each for each in own if each.source.name == counter.source.name)
+    excluded = {service.name for each in alike for service in store.survey(each, seconds)}
+    return [service for service in store.survey(counter, seconds) if service.name not in excluded]
 
 
-class BystanderTraffic:
-    """Counts the bystanders of each kill. ``start`` runs a function on a thread of its own."""
+def have_most_failed(store: Store, own: Sequence[RequestCounter], window: Window) -> bool:
+    """Whether most other Services had errors, at any source of a victim's ``own`` counters."""
+    for counter in own:
+        of_all = replace(counter, selectors=tuple(selectors_for_all(counter.source)))
+        with suppress(InDoubtError):  # the victim's counts from this source say why
+            services = _survey_others(store, of_all, [counter], window.end_seconds(own))
+            if is_widespread((service.before, service.after) for service in services):
+                return True
+    return False
 
-    def __init__(self, process: Process, api: Api, start: StartThread) -> None:
-        self._process = process
-        self._api = api
-        self._start = start
 
-    def count_bystanders(self, intent: Intent, calm: Mapping[WorkloadKey, Calm]) -> None:
-        """Start counting the errors of the ``calm`` workloads, if Prometheus is configured."""
-        server = find_prometheus(self._process)
-        if server is None:
-            return
-        clock = self._api.clock
-        end = to_boot(clock, intent.reserved_at) + AFTER
+class BystanderCounts(Struct, frozen=True):
+    """What the other Services' counters show of one kill."""
 
-        def wait_and_count() -> None:
-            Event().wait(clock.real(end - clock.boot()))
-            for pause in _PAUSES_BEFORE_TRIES:
-                Event().wait(clock.real(pause))
-                try:
-                    with closing(Client()) as client:
-                        Event().wait(Store(client, server).lag - clock.real(clock.boot() - end))
-                        # Ask for the figures as they were at the end of the counted time.
-                        seconds_ago = max(0.0, clock.real(clock.boot() - end))
-                        self._count_and_store(intent.id, calm, Store(client, server, seconds_ago))
-                    return
-                except CallFailed as error:
-                    why = describe_failure(error)
-            self._store_failure(intent.id, why)
+    bystanders: Bystanders
+    """The comparison of pods, with the workloads that had errors added."""
+    others: OtherServices | None
+    """None if they don't judge the kill, or may lack errors and show none."""
+    missing: tuple[SourceCounts, ...]
+    """The sources that may have counted more errors, each with the reason."""
 
-        self._start(wait_and_count)
 
-    def _store_failure(self, intent_id: str, why: str) -> None:
-        """Add to the stored comparison of pods why some or all requests weren't counted."""
-        intent = read_intents(self._process).get(intent_id)
-        if intent and (bystanders := intent.shown.bystanders):
-            why = ", ".join(filter(None, (bystanders.why, why)))
-            self._process.showed(intent_id, Shown(bystanders=replace(bystanders, why=why)))
+class BystanderCount:
+    """Counts the other Services of one kill, in a ``store`` that is at the end of its ``window``.
 
-    def _count_and_store(
-        self, intent_id: str, calm: Mapping[WorkloadKey, Calm], store: Store
-    ) -> None:
-        """Add the calm workloads' errors to the comparison of their pods. Raises CallFailed."""
-        intents = read_intents(self._process)
-        intent = intents.get(intent_id)
-        if intent is None or intent.shown.bystanders is None:
-            return
-        allowed_seconds = unavoidable_seconds_of_callers(intent)
-        # With so long an allowance, other errors can't be told from those that the kill must cost.
-        if allowed_seconds > MAX_UNAVOIDABLE_SECONDS or not store.sources:
-            return
-        # A workload that chaosd has killed in the meantime is no bystander any more.
-        killed = Victims.around(intent, intents.values()).workloads
-        calm = {key: workload for key, workload in calm.items() if str(key) not in killed}
-        alone_seconds = seconds_until_next_kill(intent, intents.values())
-        counter = _ErrorCounter(store, Namesakes(self._api, store), allowed_seconds, alone_seconds)
+    ``read_kills`` returns the records of all kills. Methods raise CallFailed.
+    """
 
-        errors: dict[WorkloadKey, int] = {}
-        deadline = Deadline(_MAX_SECONDS)
-        try:
-            for key, service, port_names in islice(self._find_services(calm), MAX_SERVICES):
-                if deadline.left <= 0:
-                    break
-                count = counter.count(key.namespace, service, port_names)
-                if count is not None:
-                    errors[key] = max(count, errors.get(key, 0))
-        finally:  # what was counted before a failure stands
-            if errors:
-                self._store_errors(intent_id, intent.shown.bystanders, calm, errors)
-
-    def _store_errors(
+    def __init__(
         self,
-        intent_id: str,
-        bystanders: Bystanders,
-        calm: Mapping[WorkloadKey, Calm],
-        errors: Mapping[WorkloadKey, int],
+        api: Api,
+        store: Store,
+        window: Window,
+        intent: Intent,
+        intents: Iterable[Intent],
+        read_kills: Callable[[], Sequence[Kill]],
     ) -> None:
-        # Requests were only read for BEFORE seconds before the kill, so no longer calm is known.
-        failing = tuple(
-            Hurt(str(key), calm=min(calm[key].seconds, int(BEFORE)), errors=count)
-            for key, count in errors.items()
-            if count
+        self._api = api
+        self._store = store
+        self._window = window
+        self._intent = intent
+        self._other_kills = [other for other in intents if other.id != intent.id]
+        self._read_kills = cache(read_kills)
+        self._namesakes = Namesakes(api, store)
+        self._read_pods = cache(lambda name: read_after(ClusterClient(api), Snapshot((name,))))
+        self._has_allowance = window.settled_seconds is None
+
+    def count(
+        self, counters: Sequence[RequestCounter], own: Sequence[RequestCounter] = ()
+    ) -> BystanderCounts:
+        """Count the Services in these ``counters``, except for the victim's ``own``."""
+        seconds = self._window.end_seconds(counters)
+        services: list[Surveyed] = []
+        missing = []
+        has_most = False
+        for counter in counters:
+            source = SourceCounts(counter.source.name, who=counter.source.who)
+            try:
+                surveyed = _survey_others(self._store, counter, own, seconds)
+            except InDoubtError as doubt:
+                missing.append(replace(source, why=str(doubt)))
+                continue
+            has_gap, is_unscraped = self._store.find_gap(counter, seconds)
+            source = replace(source, has_gap=has_gap, is_unscraped=is_unscraped)
+            missing += [source] if source.is_incomplete else []
+            has_most |= is_widespread((service.before, service.after) for service in surveyed)
+            services += surveyed
+
+        falls = sorted(self._find_falls(services, seconds), key=lambda fall: -fall.errors)
+        # Of a workload's Services, the one with the most errors stands for it.
+        named = {fall.workload: fall for fall in reversed(falls) if fall.workload}
+        hurt = with_owners(ClusterClient(self._api), Bystanders(hurt=(*named.values(),))).hurt
+        bystanders = replace(
+            with_errors(self._intent.shown.bystanders or Bystanders(), reversed(hurt)),
+            counted=len(services),
+            counted_seconds=0 if self._has_allowance else round(seconds),
         )
-        failing = with_owners(ClusterClient(self._api), replace(bystanders, hurt=failing)).hurt
-        bystanders = with_errors(bystanders, failing, counted=len(errors))
-        self._process.showed(intent_id, Shown(bystanders=bystanders))
+        is_strike = not has_most and any(fall.calm >= _STRIKE_CALM_SECONDS for fall in hurt)
+        others = OtherServices(len(falls), sum(fall.errors for fall in falls), has_most, is_strike)
+        is_judged = not self._has_allowance and (falls or (services and not missing))
+        return BystanderCounts(bystanders, others if is_judged else None, tuple(missing))
 
-    def _find_services(
-        self, calm: Mapping[WorkloadKey, Calm]
-    ) -> Iterator[tuple[WorkloadKey, str, list[str]]]:
-        """Yield the workload, name and port names of each Service of a single calm workload."""
-        workload_by_uid = {uid: key for key, workload in calm.items() for uid in workload.uids}
-        service_counts: Counter[WorkloadKey] = Counter()
-        for namespace in dict.fromkeys(key.namespace for key in calm):
-            for service, slices in self._read_slices(namespace).items():
-                uids = [pod.uid for part in slices for pod in part.endpoints or ()]
-                # An unknown pod gives None. That also leaves out a workload that got new pods
-                # since the kill, as in a rollout.
-                workloads = {workload_by_uid.get(uid) for uid in uids}
-                key = workloads.pop() if len(workloads) == 1 else None
-                if key is None or key.namespace != namespace:
-                    continue
-                service_counts[key] += 1
-                if service_counts[key] <= _MAX_SERVICES_EACH:
-                    ports = {port.name or "" for part in slices for port in part.ports or ()}
-                    yield key, service, sorted(ports)[:MAX_PORTS]
+    def _find_falls(self, services: Iterable[Surveyed], seconds: float) -> Iterator[Hurt]:
+        """Yield the errors that count, by Service. Without a name, the workload is empty."""
+        suspects = [service for service in services if service.after.errors >= _MIN_ERRORS]
+        suspects.sort(key=_rank, reverse=True)
+        examine = self._examine_with_allowance if self._has_allowance else self._examine
+        lookback = BEFORE if self._has_allowance else MAX_LOOKBACK_SECONDS
+        for service in suspects[:MAX_HURT]:
+            counter = service.counter
+            timeline = self._store.read(counter, lookback + counter.scrape_seconds + STEP, seconds)
+            if fall := examine(
+                service, timeline, summarize(timeline, counter, self._window, seconds)
+            ):
+                yield fall
+        # The rest aren't worth so many queries, but their errors must not go unseen.
+        for service in suspects[MAX_HURT:]:
+            if is_clearly_worse(service.after, service.before.share):
+                yield Hurt("", errors=round(service.after.errors))
 
-    def _read_slices(self, namespace: str) -> Mapping[str, Collection[ServiceSlice]]:
-        """Return a namespace's EndpointSlices by Service; none if they can't all be read."""
-        pages = self._api.pages(ENDPOINT_SLICES, namespace, ServiceSlice, limit=100)
-        try:
-            slices = list(islice(chain.from_iterable(pages), _MAX_SLICES + 1))
-        except Forbidden:  # no later try would help, and the other namespaces can be counted
-            return {}
-        except CallFailed as error:
-            raise IncompleteError("chaosd could not list EndpointSlices") from error
-        # A slice that wasn't read may have the pods of another workload.
-        if len(slices) > _MAX_SLICES:
-            return {}
-        by_service: dict[str, list[ServiceSlice]] = {}
-        for part in slices:
-            if part.service:
-                by_service.setdefault(part.service, []).append(part)
-        return by_service
+    def _examine_with_allowance(
+        self, service: Surveyed, timeline: Timeline, counts: SourceCounts
+    ) -> Hurt | None:
+        """Return a Service's errors if they are more than the kill may cost its callers."""
+        level = judge_with_allowance(counts, unavoidable_seconds_of_callers(self._intent)).level
+        # Errors that began during a later kill are not this one's.
+        alone = steps_between(0, max(1.0, seconds_until_next_kill(self._intent, self._other_kills)))
+        has_begun = is_clearly_worse(count_steps(timeline, alone), counts.before.share)
+        if level is not Level.HARM or not has_begun:
+            return None
+        workload, has_new_pods = self._find_workload(service)
+        errors = round(counts.after.errors)
+        return None if has_new_pods else Hurt(workload, calm=int(BEFORE), errors=errors)
+
+    def _examine(self, service: Surveyed, _: Timeline, counts: SourceCounts) -> Hurt | None:
+        """Return a Service's errors in an eviction, unless its noise or schedule explains them."""
+        intent, errors = self._intent, round(service.after.errors)
+        # Its name came back changed, as one of extreme length does, so nothing clears it.
+        if not counts.after.total:
+            return Hurt("", errors=errors)
+        if not has_extra_errors(counts):
+            return None
+        day = self._store.read(service.counter, LOOKBACK_SECONDS, counts.seconds, MINUTE)
+        own = [kill for kill in self._other_kills if kill.workload == intent.workload]
+        others = [kill for kill in self._other_kills if kill.workload != intent.workload]
+        stalls = [kill for kill in others if was_widespread(kill.shown, kill.workload)]
+        spans = (time_all_kills(intent, kills) for kills in (own, others, stalls))
+        past = judge_past(day, counts, *spans)
+        if past.is_scheduled:
+            return None
+        # Errors that another kill or a rollout may explain accuse nobody. But they may hide the
+        # victim's, so they still withhold its pass.
+        failing = counts.failing or (0, counts.seconds)
+        if any(is_under_way(other, intent, *failing) for other in self._other_kills):
+            return Hurt("", errors=errors)
+        workload, has_new_pods = self._find_workload(service)
+        kill = Kill.of(intent)
+        if has_new_pods or not (workload and kill):
+            return Hurt(workload, errors=errors)
+        return weigh_fall(workload, errors, past, kill, self._read_kills())
+
+    def _find_workload(self, service: Surveyed) -> tuple[str, bool]:
+        """Return the one bystander behind a Service, or "", and whether it has got new pods."""
+        identity = self._namesakes.identify(service)
+        if identity is None:
+            return "", False
+        namespace, name = identity
+        label = f"{SERVICE_NAME_LABEL}={name}"
+        pages = self._api.pages(ENDPOINT_SLICES, namespace, ServiceSlice, labels=label)
+        uids = {pod.uid for part in chain.from_iterable(pages) for pod in part.all}
+        workloads = self._read_pods(namespace).workloads
+        behind = [(key, pods) for key, pods in workloads.items() if not uids.isdisjoint(pods)]
+        victims = Victims.around(self._intent, self._other_kills)
+        if len(behind) != 1 or victims.has_workload(*behind[0]):
+            return "", False
+        key, pods = behind[0]
+        return str(key), has_rolled_out(pods, self._intent.reserved_at)
+
+
+def _rank(service: Surveyed) -> float:
+    """Return by about how many standard deviations a Service had more errors than usual."""
+    expected = service.after.total * service.before.share
+    return (service.after.errors - expected) / math.sqrt(1 + expected)

@@ -6,7 +6,8 @@ a kill only if the last such kill that could be judged had them too. The functio
 counting of real traffic calls them with records from chaosd's ledger and history.
 """
 
-from collections.abc import Iterable, Sequence
+import math
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import timedelta
 
 from chaosd.evidence.assessment import assess
@@ -17,7 +18,7 @@ from chaosd.history.revision import has_same_setup
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.traffic import Counted
 from chaosd.measure.traffic.count import MAX_LOOKBACK_SECONDS
-from chaosd.measure.traffic.other_kills import MAY_HAVE_HIT
+from chaosd.measure.traffic.other_kills import MAY_HAVE_HIT, is_under_way
 
 
 def time_earlier_kills(
@@ -43,6 +44,18 @@ def time_earlier_kills(
     return spans
 
 
+def time_all_kills(intent: Intent, others: Iterable[Intent]) -> list[tuple[float, float]]:
+    """Return when the earlier ones among some kills began and ended, in seconds since this one."""
+    spans = []
+    for other in others:
+        if other.reserved_at < intent.reserved_at and is_under_way(other, intent, -math.inf, 0):
+            # One workload that never recovers must not leave all others without a baseline.
+            ended_at = min(other.closed_at or intent.reserved_at, other.recover_by)
+            began = (other.reserved_at - intent.reserved_at).total_seconds()
+            spans.append((began, (ended_at - intent.reserved_at).total_seconds()))
+    return spans
+
+
 def find_earlier_harm(
     kill: Kill, others: Iterable[Kill], withdrawals: Sequence[int]
 ) -> Counted | None:
@@ -52,25 +65,38 @@ def find_earlier_harm(
     one that would have shown that harm ends it. ``withdrawals`` are the times at which a person ran
     ``chaosd forgive`` for the workload, in Unix seconds.
     """
+    is_widespread = kill.shown.traffic.get(kill.workload, Counted()).is_widespread
+    unjudged: list[WorkloadAssessment] = []
+    for earlier in list_alike(kill, others, withdrawals):
+        counted = earlier.shown.traffic.get(earlier.workload, Counted())
+        # Harm while most other Services failed is no strike. Only the same again makes it one.
+        if is_widespread and counted.is_widespread and not earlier.shown.changes:
+            return counted
+        # Unlike the bare counts, the assessment leaves out harm that somebody else's change, such
+        # as a rollout, may have caused.
+        assessed = assess(earlier).workloads.get(earlier.workload)
+        if assessed and assessed.has_real_harm and is_widespread:
+            continue
+        if assessed and assessed.has_real_harm is not None:
+            is_over = any(later.lacks_real_harm_of(assessed) for later in unjudged)
+            has_harm = assessed.has_real_harm and not is_over
+            return counted if has_harm else None
+        if assessed:
+            unjudged.append(assessed)
+    return None
+
+
+def list_alike(kill: Kill, others: Iterable[Kill], withdrawals: Sequence[int]) -> Iterator[Kill]:
+    """Yield the earlier kills that were the same test and still count, newest first."""
     test = _identify_test(kill)
     alike = [other for other in others if _identify_test(other) == test and _was_over(other, kill)]
-    unjudged: list[WorkloadAssessment] = []
     for earlier in sorted(alike, key=lambda other: other.at, reverse=True):
         is_expired = kill.at - earlier.at > EVIDENCE_SPAN
         is_forgiven = earlier.at.timestamp() < max(withdrawals, default=0)
         # The setup is the workload's settings that affect recovery. A change there may be the fix.
         if is_expired or is_forgiven or not has_same_setup(earlier.revision, kill.revision):
-            return None
-        # Unlike the bare counts, the assessment leaves out harm that somebody else's change, such
-        # as a rollout, may have caused.
-        assessed = assess(earlier).workloads.get(earlier.workload)
-        if assessed and assessed.has_real_harm is not None:
-            is_over = any(later.lacks_real_harm_of(assessed) for later in unjudged)
-            has_harm = assessed.has_real_harm and not is_over
-            return earlier.shown.traffic.get(earlier.workload) if has_harm else None
-        if assessed:
-            unjudged.append(assessed)
-    return None
+            return
+        yield earlier
 
 
 def _identify_test(kill: Kill) -> tuple[object, ...]:

@@ -8,7 +8,8 @@ don't name a Service exactly there, so one team's errors could be held against a
 - Envoy Gateway counts by HTTPRoute, which may have any name, and lead to several Services.
 
 Only the cluster's objects tell, so this module reads EndpointSlices and HTTPRoutes. It narrows a
-counter to the Service's own series, or marks it as shared. Such a counter blames nobody.
+counter to the Service's own series, or marks it as shared. Such a counter blames nobody. It also
+goes the other way, and finds the Service behind a name in the metrics.
 """
 
 from collections.abc import Sequence
@@ -24,12 +25,20 @@ from chaosd.calls import CallFailed, Forbidden, NotFound
 from chaosd.k8s.endpoints import EndpointPort
 from chaosd.k8s.meta import Object
 from chaosd.k8s.request_counters import Source
+from chaosd.ledger.traffic import MAX_PORTS
 from chaosd.measure.front_door.objects import HttpRoute, RouteRule
 from chaosd.measure.service.services import SERVICE_NAME_LABEL
-from chaosd.measure.traffic.prometheus import IncompleteError, RequestCounter, Sharing, Store
+from chaosd.measure.traffic.prometheus import (
+    IncompleteError,
+    RequestCounter,
+    Sharing,
+    Store,
+    Surveyed,
+)
 from chaosd.measure.traffic.sources import (
     ENVOY_GATEWAY,
     TRAEFIK,
+    guess_namespaces,
     is_traefik_name_of,
     list_traefik_namespaces,
     selectors_for,
@@ -48,6 +57,14 @@ class _Slice(Object, frozen=True):
     """An EndpointSlice, without its endpoints."""
 
     ports: tuple[EndpointPort, ...] | None = None
+
+    @property
+    def service(self) -> str:
+        return self.labels.get(SERVICE_NAME_LABEL, "")
+
+    @property
+    def port_names(self) -> list[str]:
+        return [port.name or "" for port in (self.ports or ())[:MAX_PORTS]]
 
 
 class _Service(Struct, frozen=True):
@@ -75,16 +92,35 @@ class Namesakes:
         Raises CallFailed.
         """
         own = _Service(namespace, service)
-        counters = []
-        for counter in self._store.find_counters(namespace, service, port_names, self._select):
-            source = counter.source
-            if source.name == TRAEFIK:
-                counters.append(replace(counter, sharing=self._check_traefik(counter, own)))
-            elif source.name == ENVOY_GATEWAY and self._find_own_rules(own) is None:
-                counters.append(replace(counter, sharing=Sharing.UNKNOWN))
-            else:
-                counters.append(counter)
-        return counters
+        counters = self._store.find_counters(namespace, service, port_names, self._select)
+        return [replace(counter, sharing=self._check(counter, own)) for counter in counters]
+
+    def identify(self, surveyed: Surveyed) -> tuple[str, str] | None:
+        """Return the namespace and name of a Service from a survey; None if that is in doubt.
+
+        Raises CallFailed.
+        """
+        source = surveyed.counter.source
+        for namespace in guess_namespaces(surveyed.name):
+            slices = self._list_slices(namespace) or ()
+            for name, ports in {part.service: part.port_names for part in slices}.items():
+                own = _Service(namespace, name)
+                routes = self._find_own_rules(own) if source.name == ENVOY_GATEWAY else None
+                # Only a Service whose name occurs is worth a query.
+                if not any(word in surveyed.name for word in (name, *(routes or ()))):
+                    continue
+                if self._store.includes(self._select(source, namespace, name, ports), surveyed):
+                    is_own = self._check(surveyed.counter, own) is Sharing.NO
+                    return (namespace, name) if is_own else None
+        return None
+
+    def _check(self, counter: RequestCounter, own: _Service) -> Sharing:
+        """Decide whether a counter of this Service has the requests of another one too."""
+        if counter.source.name == TRAEFIK:
+            return self._check_traefik(counter, own)
+        if counter.source.name == ENVOY_GATEWAY and self._find_own_rules(own) is None:
+            return Sharing.UNKNOWN
+        return Sharing.NO
 
     def _select(
         self, source: Source, namespace: str, service: str, ports: Sequence[str]
@@ -143,7 +179,7 @@ class Namesakes:
 
 def _is_namesake(endpoint_slice: _Slice, traefik_name: str, own: _Service) -> bool:
     """Whether an EndpointSlice belongs to another Service that Traefik may call by this name."""
-    other = _Service(endpoint_slice.namespace, endpoint_slice.labels.get(SERVICE_NAME_LABEL, ""))
+    other = _Service(endpoint_slice.namespace, endpoint_slice.service)
     ports = [port.name or "" for port in endpoint_slice.ports or ()]
     return other != own and is_traefik_name_of(traefik_name, other.namespace, other.name, ports)
 

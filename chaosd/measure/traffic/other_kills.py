@@ -66,17 +66,22 @@ def with_other_kills(
 
 def _may_have_caused_errors(other: Intent, intent: Intent, began: float, ended: float) -> bool:
     """Whether the ``other`` kill may have caused errors between these seconds after ``intent``."""
-    if (other.reserved_at - intent.reserved_at).total_seconds() > ended:
-        return False
-    # Requests that hang fail only at the gateway's timeout, up to LATE seconds after a kill's end.
-    if other.closed_at and (other.closed_at - intent.reserved_at).total_seconds() + LATE < began:
-        return False
-    if other.dry_run or other.result not in MAY_HAVE_HIT:
+    if not is_under_way(other, intent, began, ended):
         return False
     # Only a kill that should cost no errors, and was survived, is ruled out. Calm real traffic
     # wouldn't be enough: callers in the cluster bypass a gateway.
     other = without_due_counts(other)  # they come later than these, which is no sign of harm
     return unavoidable_seconds(other) != 0 or assess_intent(other).outcome is not Outcome.SURVIVED
+
+
+def is_under_way(other: Intent, intent: Intent, began: float, ended: float) -> bool:
+    """Whether the ``other`` kill reached into the time between these seconds after ``intent``."""
+    if (other.reserved_at - intent.reserved_at).total_seconds() > ended:
+        return False
+    # Requests that hang fail only at the gateway's timeout, up to LATE seconds after a kill's end.
+    if other.closed_at and (other.closed_at - intent.reserved_at).total_seconds() + LATE < began:
+        return False
+    return not other.dry_run and other.result in MAY_HAVE_HIT
 
 
 def is_mixed_with_another_kill(intent: Intent, workload: str, others: Iterable[Intent]) -> bool:

@@ -4,12 +4,14 @@ The counters belong to a *source*: a gateway or mesh, such as Traefik or Linkerd
 real traffic first calls :meth:`Store.find_counters`, to learn which sources see a Service. Some
 minutes after the kill, :meth:`Store.read` returns a :class:`Timeline`: the new requests and errors
 in each *step* of 5 seconds. The caller adds those up for the kill's record.
+:meth:`Store.survey` gives the totals of all Services at once.
 
 Wrong numbers would blame a workload for nothing. So if they may include another Service or cluster,
 a method raises :class:`InDoubtError`. If a query fails or its answer may be incomplete, it raises
 CallFailed, and a later try may succeed.
 """
 
+import json
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -17,12 +19,19 @@ from enum import Enum, auto
 from functools import cached_property
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd.calls import CallFailed
 from chaosd.config.model import Prometheus
 from chaosd.http import Client, Deadline
 from chaosd.k8s.request_counters import Source
-from chaosd.measure.traffic.sources import SOURCES, selectors_for
+from chaosd.ledger.traffic import BEFORE, Requests
+from chaosd.measure.traffic.sources import (
+    SOURCES,
+    list_naming_labels,
+    selectors_for,
+    selectors_for_all,
+)
 from chaosd.probes.ask import query, query_over_time
 from chaosd.probes.judge import Series, data_warning
 
@@ -41,6 +50,8 @@ _CLUSTER_LABELS = ("cluster", "cluster_name", "k8s_cluster", "k8s_cluster_name")
 type Steps = Mapping[int, float]
 """By how much a counter grew in each step that had a scrape. Step 1 is the first to end after the
 kill."""
+type _Metrics = Sequence[tuple[str, str]]
+"""Names of metrics, each with a further label matcher."""
 
 
 class InDoubtError(Exception):
@@ -87,6 +98,18 @@ class Timeline(Struct, frozen=True):
     """Whether a gateway restarted after the kill, or wasn't scraped to the end."""
     is_unscraped: bool = False
     """Whether that is so of the whole source, and not only of some of its proxies."""
+
+
+class Surveyed(Struct, frozen=True):
+    """The totals of one of a source's Services, before a kill and after it."""
+
+    counter: RequestCounter
+    name: str
+    """What the source calls the Service: the values of some labels."""
+    matchers: str
+    """The label matchers for that name."""
+    before: Requests
+    after: Requests
 
 
 class Store:
@@ -162,6 +185,51 @@ class Store:
             counters.append(RequestCounter(source, tuple(sample_counts), scrape_seconds))
         return counters
 
+    def find_all_counters(self) -> list[RequestCounter]:
+        """Return a counter of all its Services together for each source that has recent samples."""
+        return self.find_counters("", "", (), lambda source, *_: selectors_for_all(source))
+
+    def survey(self, counter: RequestCounter, after: float) -> list[Surveyed]:
+        """Return the totals of each Service in a counter, ``after`` seconds after a kill.
+
+        The number of queries doesn't depend on that of the Services.
+        """
+        source, labels = counter.source, list_naming_labels(counter.source)
+        requests, errors = ((source.metric, ""),), source.error_series
+
+        def add_up(metrics: _Metrics, seconds: float) -> dict[tuple[str, ...], float]:
+            growth = self._write_growth(metrics, selector, round(seconds))
+            results = self._query(f"sum by ({', '.join((*labels, *_CLUSTER_LABELS))}) ({growth})")
+            self._check_cluster(source, [_cluster_of(result.labels) for result in results])
+            totals: dict[tuple[str, ...], float] = defaultdict(float)
+            for result in results:
+                values = tuple(result.labels.get(label, "") for label in labels)
+                totals[values] += _check_number(result.value)
+            return totals
+
+        services = []
+        for selector in counter.selectors:
+            since_kill = add_up(requests, after), add_up(errors, after)
+            in_all = add_up(requests, after + BEFORE), add_up(errors, after + BEFORE)
+            for values in list(since_kill[0]):
+                # A tenant chooses these names. PromQL escapes strings as JSON does.
+                matchers = ",".join(
+                    f"{label}={json.dumps(value, ensure_ascii=False)}"
+                    for label, value in zip(labels, values, strict=True)
+                )
+                later = [totals[values] for totals in since_kill]
+                before = (max(0, it[values] - part) for it, part in zip(in_all, later, strict=True))
+                own = replace(counter, selectors=(f"{selector},{matchers}",))
+                name = " ".join(filter(None, values))
+                services.append(Surveyed(own, name, matchers, Requests(*before), Requests(*later)))
+        return services
+
+    def includes(self, selectors: Sequence[str], service: Surveyed) -> bool:
+        """Whether any of these selectors picks the series of a Service from a survey."""
+        metric = service.counter.source.metric
+        narrowed = (self._series(metric, selector, service.matchers) for selector in selectors)
+        return any(self._query(f"count({series})") for series in narrowed)
+
     def list_service_names(self, counter: RequestCounter) -> set[str]:
         """Return what a counter's series have in the label ``service``, as their source set it."""
         names = set()
@@ -173,7 +241,9 @@ class Store:
                 names.add(result.labels.get("exported_service") or result.labels.get("service", ""))
         return names
 
-    def read(self, counter: RequestCounter, before: float, after: float) -> Timeline:
+    def read(
+        self, counter: RequestCounter, before: float, after: float, step: int = STEP
+    ) -> Timeline:
         """Return a counter's growth from ``before`` seconds before a kill to the store's moment.
 
         That moment is ``after`` seconds after the kill.
@@ -183,31 +253,38 @@ class Store:
             raise InDoubtError(f"{source.name}'s metrics have the same name for another Service")
 
         def read_steps(*metrics: tuple[str, str]) -> Steps:
-            """Add up the growth of some metrics, each given with a further label matcher."""
             steps: dict[int, float] = defaultdict(float)
             for selector in counter.selectors:
-                series = [self._series(metric, selector, matcher) for metric, matcher in metrics]
-                for at, growth in self._read_growth(source, series, before + after):
+                growth = self._write_growth(metrics, selector, step)
+                for at, grown in self._read_growth(source, growth, before + after, step):
                     seconds_since_kill = at - self._moment + after
-                    steps[math.ceil(seconds_since_kill / STEP)] += growth
+                    steps[math.ceil(seconds_since_kill / step)] += grown
             return dict(steps)
 
         requests = read_steps((source.metric, ""))
         errors = read_steps(*source.error_series)
-        selected = [self._series(source.metric, selector) for selector in counter.selectors]
+        started = read_steps((source.started, "")) if source.started else None
+        return Timeline(requests, errors, started, *self.find_gap(counter, after))
+
+    def find_gap(self, counter: RequestCounter, after: float) -> tuple[bool, bool]:
+        """Return ``has_gap`` and ``is_unscraped`` of a :class:`Timeline`."""
+        selected = [self._series(counter.source.metric, selector) for selector in counter.selectors]
         margin = counter.scrape_seconds + STEP
         is_unscraped = any(self._is_unscraped(series, after, margin) for series in selected)
         has_gap = is_unscraped or any(self._has_lost_proxy(it, after, margin) for it in selected)
-        started = read_steps((source.started, "")) if source.started else None
-        return Timeline(requests, errors, started, has_gap, is_unscraped)
+        return has_gap, is_unscraped
+
+    def _write_growth(self, metrics: _Metrics, selector: str, seconds: int) -> str:
+        """Write PromQL for what each series of some metrics has grown by in so many seconds."""
+        series = (self._series(metric, selector, matcher) for metric, matcher in metrics)
+        return " or ".join(_step_growth(each, seconds) for each in series)
 
     def _read_growth(
-        self, source: Source, series: Sequence[str], seconds: float
+        self, source: Source, growth: str, seconds: float, step: int
     ) -> Iterator[tuple[float, float]]:
-        """Yield when each step of the last ``seconds`` ended, and by how much these series grew."""
-        growth = " or ".join(map(_step_growth, series))
+        """Yield when each step of the last ``seconds`` ended, and the sum of its ``growth``."""
         # The sum keeps the labels of clusters, to show whether the series are from several.
-        promql = f"sum by ({', '.join(_CLUSTER_LABELS)}) ({growth})[{seconds:.0f}s:{STEP}s]"
+        promql = f"sum by ({', '.join(_CLUSTER_LABELS)}) ({growth})[{seconds:.0f}s:{step}s]"
         deadline = Deadline(_QUERY_SECONDS)
         result = query_over_time(self._client, self._server, promql, deadline, self._moment)
         _check_warnings(result.warnings)
@@ -266,13 +343,17 @@ class Store:
         return result.series
 
 
-def _step_growth(counter: str) -> str:
-    """Write PromQL for what each series of a counter has grown by in the last step.
+def _cluster_of(labels: Mapping[str, str]) -> dict[str, str]:
+    return {name: value for name, value in labels.items() if name in _CLUSTER_LABELS}
+
+
+def _step_growth(counter: str, step: int) -> str:
+    """Write PromQL for what each series of a counter has grown by in the last ``step`` seconds.
 
     Unlike ``increase``, it counts a new series, such as that of the first error ever.
     """
-    ago = f"offset {STEP}s"
-    now = f"last_over_time({counter}[{STEP}s])"
+    ago = f"offset {step}s"
+    now = f"last_over_time({counter}[{step}s])"
     # A series whose target was only away for some minutes goes on from its last value. One that
     # was missing while its target was scraped has no such value: the gateway was restarted.
     away = f"last_over_time({counter}[15m] {ago}) unless on (job, instance) (up {ago} == 1)"

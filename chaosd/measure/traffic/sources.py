@@ -127,6 +127,28 @@ def selectors_for(source: Source, namespace: str, service: str, ports: Sequence[
     ]
 
 
+def selectors_for_all(source: Source) -> list[str]:
+    """Return a source's selectors for every Service at once."""
+    name = _DNS_LABEL.pattern
+    return [
+        selector.replace('="{', '=~"{').format(
+            namespace=name, service=name, traefik=".+", look_alike=_LOOK_ALIKE
+        )
+        for selector in source.selectors
+    ]
+
+
+def list_naming_labels(source: Source) -> list[str]:
+    """Return the labels by which a source's series tell one Service from another."""
+    return sorted({*re.findall(r'(\w+)=~?"[^"]*\{', ",".join(source.selectors))})
+
+
+def guess_namespaces(name: str) -> list[str]:
+    """Return all that may be the namespace in a source's ``name`` for a Service."""
+    words = (*re.split("[ ./_@]", name), *list_traefik_namespaces(name))
+    return sorted({word for word in words if _DNS_LABEL.fullmatch(word)})
+
+
 def selectors_of_rules(namespace: str, rules: Mapping[str, Sequence[int]]) -> list[str]:
     """Return Envoy Gateway's selectors for some rules: their positions, by their HTTPRoute."""
     patterns = [

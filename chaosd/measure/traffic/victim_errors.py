@@ -1,4 +1,4 @@
-"""Adds to a kill's record the errors that real clients got from the workloads that it hit.
+"""Adds to a kill's record the errors that real clients got, from its victims and from others.
 
 Errors reach Prometheus late, and they can decide the result. So when chaosd's own test requests
 have ended, their sampler notes in the *intent*, the kill's record in chaosd's ledger, which counts
@@ -10,11 +10,14 @@ interrupted. It finds the gateways and meshes that count each Service, and store
 the kill's last requests have been scraped. If nothing counts the Service, the wait ends at once.
 After a failed query or write, it tries again while there is time.
 :mod:`chaosd.evidence.traffic_rule` judges the counts later.
+
+The errors of other Services can decide an eviction that should cost none, so its counts are due
+only once those are there too. After any other kill, they are added later, and no result waits.
 """
 
 import math
-from collections.abc import Mapping, Sequence
-from contextlib import closing
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing, suppress
 from functools import partial
 from typing import Protocol
 
@@ -25,8 +28,9 @@ from chaosd.api_client.api import Api
 from chaosd.api_client.clock import ServerClock
 from chaosd.calls import CallFailed
 from chaosd.config.model import Prometheus
+from chaosd.evidence.cascades import count_repeats, may_traffic_come
 from chaosd.evidence.completeness import is_counting_traffic
-from chaosd.evidence.traffic_rule import has_harm
+from chaosd.evidence.traffic_rule import MAX_UNAVOIDABLE_SECONDS, has_harm
 from chaosd.history.answer import KnownKills, newest_kills
 from chaosd.history.records import Kill
 from chaosd.history.store import HistoryStore
@@ -47,9 +51,23 @@ from chaosd.ledger.traffic import (
 )
 from chaosd.measure.client.dial import StartThread
 from chaosd.measure.timing import to_boot
-from chaosd.measure.traffic.allowance import excused_seconds
+from chaosd.measure.traffic.allowance import (
+    excused_seconds,
+    unavoidable_seconds,
+    unavoidable_seconds_of_callers,
+)
+from chaosd.measure.traffic.bystander_errors import (
+    BystanderCount,
+    BystanderCounts,
+    have_most_failed,
+)
 from chaosd.measure.traffic.count import Window, count_service
-from chaosd.measure.traffic.earlier_kills import find_earlier_harm, time_earlier_kills
+from chaosd.measure.traffic.earlier_kills import (
+    find_earlier_harm,
+    list_alike,
+    time_all_kills,
+    time_earlier_kills,
+)
 from chaosd.measure.traffic.namesakes import Namesakes
 from chaosd.measure.traffic.other_kills import is_mixed_with_another_kill, with_other_kills
 from chaosd.measure.traffic.prometheus import (
@@ -146,6 +164,8 @@ class _Target(Struct, frozen=True):
     workload: WorkloadKey
     service: AwaitedService
     counters: Sequence[RequestCounter]
+    is_for_others: bool = False
+    """Whether ``counters`` have all Services instead, to count the others in this one's time."""
 
 
 class _Progress(Struct):
@@ -159,6 +179,10 @@ class _Progress(Struct):
     """None until Prometheus has said which counters it has."""
 
 
+type _Job = Callable[[Intent, _Progress, Client, Prometheus], float]
+"""Counts something of a kill, and returns the seconds until the next try, should that be needed."""
+
+
 class RealTraffic:
     """Counts the real requests of each kill. ``start`` runs a function on a thread of its own."""
 
@@ -167,47 +191,79 @@ class RealTraffic:
         self._api = api
         self._clock = api.clock
         self._start = start
-        self._progress: dict[str, _Progress] = {}  # by the intent's id
+        self._progress: dict[tuple[str, _Job], _Progress] = {}  # by the intent's id
 
     def count_due(self) -> None:
         """Start the next try for each kill whose counts are due. The leader calls this often."""
         server, now = find_prometheus(self._process), self._clock.now()
-        intents = read_intents(self._process).values()
-        due = [intent for intent in intents if is_counting_traffic(intent, now)]
-        self._progress = {intent.id: self._progress.get(intent.id, _Progress()) for intent in due}
-        for intent in due:
-            progress = self._progress[intent.id]
+        intents = read_intents(self._process)
+        due: list[tuple[str, _Job]] = []
+        for intent in intents.values():
+            if is_counting_traffic(intent, now):
+                due.append((intent.id, self._count_for_result))
+            if may_traffic_come(intent, now) and _awaits_bystanders(intent):
+                due.append((intent.id, self._count_afterwards))
+        self._progress = {key: self._progress.get(key, _Progress()) for key in due}
+        for (intent_id, job), progress in self._progress.items():
             if server and progress.next_try <= self._clock.boot():
                 progress.next_try = math.inf
-                self._start(partial(self._try_counting, intent, progress, server))
+                self._start(partial(self._try, job, intents[intent_id], progress, server))
 
-    def _try_counting(self, intent: Intent, progress: _Progress, server: Prometheus) -> None:
-        """Store a kill's counts if Prometheus has them by now, or why it can't be asked."""
-        stored = intent.shown.traffic
+    def _try(self, job: _Job, intent: Intent, progress: _Progress, server: Prometheus) -> None:
+        """Run a job once, and note when to do so again."""
         pause = _RETRY_SECONDS
         try:
-            with closing(Client()) as client:
-                if progress.targets is None:
-                    progress.targets = self._find_targets(intent, progress, client, server)
-                if progress.targets is None:
-                    return
-                if (seconds_left := self._seconds_until_scraped(intent, progress.targets)) > 0:
-                    pause = min(pause, seconds_left)
-                elif traffic := self._count(intent, progress.targets, client, server):
-                    self._store(intent, traffic)
-        except CallFailed as error:
-            # The counts stay due. The reason is stored now, because this try may be the last.
-            failure = (SourceCounts("Prometheus", why=describe_failure(error)),)
-            self._store(intent, {key: replace(old, sources=failure) for key, old in stored.items()})
+            with closing(Client()) as client, suppress(CallFailed):
+                pause = job(intent, progress, client, server)
         finally:
             progress.next_try = self._clock.boot() + pause
 
-    def _store(self, intent: Intent, traffic: dict[str, Counted]) -> None:
+    def _count_for_result(
+        self, intent: Intent, progress: _Progress, client: Client, server: Prometheus
+    ) -> float:
+        """Store the counts that a result waits for, or why Prometheus can't be asked."""
+        stored = intent.shown.traffic
+        try:
+            if progress.targets is None:
+                progress.targets = self._find_targets(intent, progress, client, server)
+            if progress.targets is None:
+                return _RETRY_SECONDS
+            if (seconds_left := self._seconds_until_scraped(intent, progress.targets)) > 0:
+                return min(_RETRY_SECONDS, seconds_left)
+            if shown := self._count(intent, progress.targets, client, server):
+                self._store(intent, shown)
+        except CallFailed as error:
+            # The counts stay due. The reason is stored now, because this try may be the last.
+            failure = (SourceCounts("Prometheus", why=describe_failure(error)),)
+            traffic = {key: replace(old, sources=failure) for key, old in stored.items()}
+            self._store(intent, Shown(traffic=traffic))
+        return _RETRY_SECONDS
+
+    def _count_afterwards(
+        self, intent: Intent, _: _Progress, client: Client, server: Prometheus
+    ) -> float:
+        """Store the errors of other Services after a kill that may cost them some."""
+        age = self._seconds_since(intent, AFTER)
+        store = Store(client, server, seconds_ago=self._clock.real(age))
+        if age < _INGESTION_SECONDS or self._clock.real(age) < store.lag:
+            return max(_INGESTION_SECONDS, -age)
+        counts = self._new_count(intent, store, Window()).count(store.find_all_counters())
+        if counts.missing and age < _SLOW_INGESTION_SECONDS:
+            return _RETRY_SECONDS
+        if not counts.bystanders.counted:
+            return math.inf
+        self._process.showed(intent.id, Shown(bystanders=counts.bystanders))
+        return _RETRY_SECONDS  # in case that write has failed
+
+    def _store(self, intent: Intent, shown: Shown) -> None:
         # While a query hung, the time may have run out, or another leader may have finished. The
         # result has then been published, and must not change.
         newest = read_intents(self._process).get(intent.id, intent)
-        if is_counting_traffic(newest, self._clock.now()) and traffic != newest.shown.traffic:
-            self._process.showed(intent.id, Shown(traffic=traffic))
+        if is_counting_traffic(newest, self._clock.now()) and shown.traffic != newest.shown.traffic:
+            # The names come first, so that the result has them. Each part gets its line in the log.
+            if shown.bystanders:
+                self._process.showed(intent.id, Shown(bystanders=shown.bystanders))
+            self._process.showed(intent.id, Shown(traffic=shown.traffic))
 
     def _find_targets(
         self, intent: Intent, progress: _Progress, client: Client, server: Prometheus
@@ -235,6 +291,10 @@ class RealTraffic:
             progress.empty_since = progress.empty_since or self._clock.boot()
             if self._clock.boot() < progress.empty_since + MAX_SCRAPE_SECONDS:
                 return None
+        service = intent.shown.traffic[intent.workload].awaited if _is_judged(intent) else None
+        if service and (counters := now.find_all_counters() or at_kill.find_all_counters()):
+            workload = WorkloadKey.parse(intent.workload)
+            targets.append(_Target(workload, service, counters, is_for_others=True))
         return targets
 
     def _seconds_since(self, intent: Intent, seconds_after_kill: float) -> float:
@@ -250,11 +310,12 @@ class RealTraffic:
 
     def _count(
         self, intent: Intent, targets: Sequence[_Target], client: Client, server: Prometheus
-    ) -> dict[str, Counted] | None:
-        """Return the requests of a kill by workload; None if its last samples may still arrive."""
+    ) -> Shown | None:
+        """Return the counts of a kill; None if its last samples may still arrive."""
         intents = read_intents(self._process)
+        bystanders = None
         # Each workload gets an entry even if nothing counts it, because that ends the wait.
-        traffic = dict.fromkeys(intent.shown.traffic, Counted())
+        traffic = {name: Counted(pods=old.pods) for name, old in intent.shown.traffic.items()}
         for target in targets:
             workload = str(target.workload)
             window = _choose_window(intent, target, intents)
@@ -263,47 +324,98 @@ class RealTraffic:
             store = Store(client, server, seconds_ago=self._clock.real(age))
             if self._clock.real(age) < store.lag:
                 return None
-            sources = count_service(store, target.counters, window)
-            if age < _SLOW_INGESTION_SECONDS and any(counts.has_gap for counts in sources):
+            if target.is_for_others:  # it comes last
+                own = [counter for each in targets[:-1] for counter in each.counters]
+                counts = self._new_count(intent, store, window).count(target.counters, own)
+                bystanders = counts.bystanders
+                counted = self._with_others(intent, traffic[workload], counts)
+            else:
+                counted = self._count_victim(intent, target, store, window, intents)
+            if age < _SLOW_INGESTION_SECONDS and any(each.has_gap for each in counted.sources):
                 return None
-            counted = replace(
-                intent.shown.traffic[workload],
-                sources=sources,
-                unavoidable=excused_seconds(intent, workload),
-                has_other_kill=is_mixed_with_another_kill(intent, workload, intents.values()),
-                due=None,
-                awaited=None,
-            )
-            counted = with_other_kills(counted, intent, target.workload, intents.values())
-            # Real traffic can only fail the workload that the kill was aimed at, not a drained one.
-            if workload == intent.workload:
-                counted = self._with_earlier_harm(intent, counted)
             traffic[workload] = counted
-        return traffic
+        return Shown(traffic=traffic, bystanders=bystanders)
 
-    def _with_earlier_harm(self, intent: Intent, counted: Counted) -> Counted:
-        """Add to counts that show harm whether the last such kill did harm too.
-
-        Only repeated harm fails a kill. The answer is stored, so that this record alone has a
-        result, even after the earlier one has expired.
-        """
-        kill = Kill.of(intent)
-        last_read = self._process.store.last
-        if not (has_harm(counted) and kill and last_read):
+    def _count_victim(
+        self,
+        intent: Intent,
+        target: _Target,
+        store: Store,
+        window: Window,
+        intents: Mapping[str, Intent],
+    ) -> Counted:
+        """Count the Service of a workload that was hit, and see what else may explain errors."""
+        workload = str(target.workload)
+        counted = replace(
+            intent.shown.traffic[workload],
+            sources=count_service(store, target.counters, window),
+            unavoidable=excused_seconds(intent, workload),
+            has_other_kill=is_mixed_with_another_kill(intent, workload, intents.values()),
+            due=None,
+            awaited=None,
+        )
+        counted = with_other_kills(counted, intent, target.workload, intents.values())
+        # Real traffic can only fail the workload that the kill was aimed at, not a drained one.
+        if workload != intent.workload or not has_harm(counted):
             return counted
-        recent = newest_kills(last_read.ledger)
-        withdrawals = last_read.ledger.withdrawals(kill.workload)
-        try:
-            known = KnownKills(recent, self._process.history.kills(lambda _: None), None)
-            earlier = find_earlier_harm(kill, known.all(), withdrawals)
-        except CallFailed:  # the history can't be read, but the ledger has the newest kills
-            earlier = find_earlier_harm(kill, recent.values(), withdrawals)
-        if earlier is None:
+        counted = replace(counted, is_widespread=have_most_failed(store, target.counters, window))
+        # Only repeated harm fails a kill. The answer is stored, so that this record alone has a
+        # result, even after the earlier one has expired.
+        kill = _record_with(intent, Shown(traffic={workload: counted}))
+        earlier = kill and find_earlier_harm(kill, self._read_kills(), self._withdrawals_of(kill))
+        if not earlier:
             return counted
         # A suspect is a workload of another namespace that was killed during the errors. It is
         # cleared if the harm also came without it.
         suspects = tuple(suspect for suspect in counted.suspects if suspect in earlier.suspects)
         return replace(counted, follows_harm=True, suspects=suspects)
+
+    def _new_count(self, intent: Intent, store: Store, window: Window) -> BystanderCount:
+        intents = read_intents(self._process).values()
+        return BystanderCount(self._api, store, window, intent, intents, self._read_kills)
+
+    def _with_others(self, intent: Intent, counted: Counted, counts: BystanderCounts) -> Counted:
+        """Add the other Services to a victim's counts, and whether their errors are a repeat."""
+        others = counts.others
+        counted = replace(counted, sources=(*counted.sources, *counts.missing), others=others)
+        shown = Shown(traffic={intent.workload: counted}, bystanders=counts.bystanders)
+        if not (others and others.failing and (kill := _record_with(intent, shown))):
+            return counted
+        alike = list_alike(kill, self._read_kills(), self._withdrawals_of(kill))
+        return replace(counted, others=replace(others, repeats=count_repeats(kill, alike)))
+
+    def _read_kills(self) -> list[Kill]:
+        """Return the records of all kills. That is slow, so it is only done after errors."""
+        last_read = self._process.store.last
+        recent = newest_kills(last_read.ledger) if last_read else {}
+        try:
+            return [*KnownKills(recent, self._process.history.kills(lambda _: None), None).all()]
+        except CallFailed:  # the history can't be read, but the ledger has the newest kills
+            return [*recent.values()]
+
+    def _withdrawals_of(self, kill: Kill) -> Sequence[int]:
+        last_read = self._process.store.last
+        return last_read.ledger.withdrawals(kill.workload) if last_read else ()
+
+
+def _record_with(intent: Intent, shown: Shown) -> Kill | None:
+    """Return the record that a kill will have once this is stored too."""
+    return Kill.of(replace(intent, shown=intent.shown.updated(shown)))
+
+
+def _is_judged(intent: Intent) -> bool:
+    """Whether the errors of other Services can decide a kill, because it should cost none."""
+    has_other_pods = intent.shown.traffic.get(intent.workload, Counted()).pods > 1
+    return has_other_pods and not unavoidable_seconds(intent)
+
+
+def _awaits_bystanders(intent: Intent) -> bool:
+    """Whether other Services' errors, which decide nothing, are yet to be added to a kill."""
+    bystanders = intent.shown.bystanders
+    if bystanders is None or bystanders.counted or _is_judged(intent):
+        return False
+    # With a longer allowance, other errors can't be told from those that the kill must cost.
+    return unavoidable_seconds_of_callers(intent) <= MAX_UNAVOIDABLE_SECONDS
 
 
 def _end_of(target: _Target, window: Window) -> float:
@@ -315,6 +427,9 @@ def _choose_window(intent: Intent, target: _Target, intents: Mapping[str, Intent
     """Decide which requests to a Service belong to the kill, by what is known of it so far."""
     workload = str(target.workload)
     earlier_kills = time_earlier_kills(intent, workload, intents.values())
+    # A caller may also have failed in the kills of its other backends, which is no noise.
+    if target.is_for_others:
+        earlier_kills = time_all_kills(intent, intents.values())
     # A kill that must cost errors is counted for a fixed time.
     if excused_seconds(intent, workload):
         return Window(None, earlier_kills)

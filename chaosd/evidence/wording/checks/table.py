@@ -20,6 +20,7 @@ from chaosd.evidence.checks.frozen_pod_callers import CallersCheck
 from chaosd.evidence.checks.kept_connection import KeptConnectionCheck
 from chaosd.evidence.checks.kubernetes_api import KubernetesApiCheck
 from chaosd.evidence.checks.missing_counts import MissingCountsCheck
+from chaosd.evidence.checks.other_services import OtherServicesCheck
 from chaosd.evidence.checks.real_traffic import RealTrafficCheck
 from chaosd.evidence.checks.service import ServingCheck
 from chaosd.evidence.checks.table import check_types
@@ -35,7 +36,7 @@ from chaosd.evidence.wording.checks.kubernetes_api import KubernetesApiWording
 from chaosd.evidence.wording.checks.missing_counts import MissingCountsWording
 from chaosd.evidence.wording.checks.real_callers import CallersWording
 from chaosd.evidence.wording.checks.service import ServingWording
-from chaosd.evidence.wording.checks.traffic import RealTrafficWording
+from chaosd.evidence.wording.checks.traffic import OtherServicesWording, RealTrafficWording
 from chaosd.ledger.failure_kind import FailureKind
 
 WORDINGS: dict[type[Check], type[CheckWording[Check]]] = {
@@ -52,6 +53,7 @@ ADDITIONAL_WORDINGS: dict[type[AdditionalCheck], type[AdditionalWording[Addition
     CallersCheck: CallersWording,
     KeptConnectionCheck: KeptConnectionWording,
     MissingCountsCheck: MissingCountsWording,
+    OtherServicesCheck: OtherServicesWording,
     RealTrafficCheck: RealTrafficWording,
 }
 

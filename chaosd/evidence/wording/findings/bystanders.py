@@ -49,12 +49,7 @@ def describe_counted(bystanders: Bystanders) -> str:
     """Say whether the failed requests of a workload that stayed Ready would have been seen."""
     if not bystanders.counted:
         return "Only readiness and restarts were watched, not requests."
-    if bystanders.counted == bystanders.watched:
-        return "Real requests were counted too."
-    return (
-        f"Real requests were counted for {bystanders.counted:,} of the watched workloads; of the"
-        " others, only readiness and restarts were watched."
-    )
+    return f"Real requests to {several(bystanders.counted, 'Service')} were counted too."
 
 
 def describe_symptom(falls: Sequence[Hurt]) -> str:

@@ -1,0 +1,128 @@
+"""Says how unusual the errors are that another Service had during an eviction.
+
+Some Services always flap, and a batch job may share the kills' schedule. So errors only speak
+against the victim if the Service had long been *calm*: without any burst that comes near them. The
+input is its ``Timeline`` for the day before the kill, in steps of a minute. The times of chaosd's
+kills are left out, because those may be the cause.
+
+The functions are pure. :mod:`chaosd.evidence.cascades` turns calm times into a chance.
+"""
+
+import math
+from collections.abc import Sequence
+from datetime import timedelta
+
+from msgspec import Struct
+
+from chaosd.history.records import Kill
+from chaosd.ledger.shown import Hurt, ServiceCheck
+from chaosd.ledger.traffic import LATE, SourceCounts
+from chaosd.measure.traffic.prometheus import MAX_SCRAPE_SECONDS, Timeline
+
+MINUTE = 60
+LOOKBACK_SECONDS = 86_400 + 2 * MAX_SCRAPE_SECONDS
+"""A day, and the first sample. That has all that a gateway had counted until then."""
+_BURST_SHARE = 1 / 10
+"""A minute with this part of the kill's extra errors is a burst. Bursts vary widely in size."""
+_ALIKE_SHARE = 1 / 3
+"""Only a burst with this part of them can excuse the kill's, or be the start of them."""
+_SIGMAS = 5
+"""A Service that always has some errors exceeds fewer standard deviations in some minute a day."""
+_MIN_HOURS = 3
+"""A burst at the same minute of so many hours in a row shows a schedule."""
+_COMPARED_KILLS = 10
+"""With how many of the newest kills of other victims a Service's errors are compared."""
+_WEEK, _SAME_TIME = timedelta(weeks=1), timedelta(minutes=5)
+
+type Spans = Sequence[tuple[float, float]]
+"""When some kills began and ended, in seconds since this one."""
+
+
+class Past(Struct, frozen=True):
+    """What a Service's last day says about its errors in a kill."""
+
+    calm_seconds: int = 0
+    is_scheduled: bool = False
+    """Whether it has such errors at that time of the day or hour, also without any kill."""
+    has_yesterday: bool = False
+    """Whether Prometheus has its requests of that time yesterday."""
+
+
+def judge_past(
+    day: Timeline, counts: SourceCounts, own: Spans, others: Spans, stalls: Spans = ()
+) -> Past:
+    """Compare a Service's ``counts`` in a kill with its ``day``.
+
+    That day had the victim's ``own`` earlier kills, and those of ``others``. In the ``stalls``,
+    which are among the latter, most Services had errors.
+    """
+    served = {minute for minute, requests in day.requests.items() if requests and minute <= 0}
+    own_kills, other_kills, stalled_kills = (
+        [_minutes_of(began, ended + LATE) & served for began, ended in spans]
+        for spans in (own, others, stalls)
+    )
+    free = served.difference(*own_kills, *other_kills)
+    same_times = [_minutes_of(-3600 * n, -3600 * n + counts.seconds) & served for n in range(1, 25)]
+    yesterday = same_times[-1]
+    # Only a time without a kill can show a schedule.
+    hours = [minutes for minutes in same_times if minutes and minutes <= free]
+    alike = _find_bursts(day, served, counts, _ALIKE_SHARE)
+    is_hourly = sum(bool(minutes & alike) for minutes in hours[:_MIN_HOURS]) == _MIN_HOURS
+    if is_hourly or (yesterday in hours and yesterday & alike):
+        return Past(is_scheduled=True)
+
+    bursts = _find_bursts(day, served, counts, _BURST_SHARE)
+    failed_kills = sum(bool(minutes & bursts) for minutes in other_kills)
+    # A few other victims may be backends of the same Service. With most, it is the schedule.
+    if yesterday & bursts or failed_kills > len([*filter(None, other_kills)]) / 2:
+        return Past()
+    # Similar errors without this victim may be the start of some trouble that is still going on.
+    last_burst = max(alike.difference(*own_kills, *stalled_kills), default=-math.inf)
+    since_last = sum(minute > last_burst for minute in free)
+    # A Service that flaps can be lucky for hours, so its average calm is the limit.
+    average = len(free) / (len(bursts & free) + 1)
+    return Past(int(min(since_last, average) * MINUTE), has_yesterday=bool(yesterday))
+
+
+def _find_bursts(day: Timeline, minutes: set[int], counts: SourceCounts, share: float) -> set[int]:
+    """Return which of some minutes had this ``share`` of the extra errors in a kill's counts."""
+    extra_errors = counts.after.errors - counts.after.total * counts.before.share
+    requests_per_minute = max(1, counts.after.total) / counts.seconds * MINUTE
+    day_share = sum(day.errors.values()) / max(1, sum(day.requests.values()))
+    usual_share = min(counts.before.share, day_share)
+    bursts = set()
+    for minute in minutes & day.errors.keys():
+        requests = day.requests[minute]
+        # At night, the same trouble fails fewer requests.
+        limit = extra_errors * share * min(1, requests / requests_per_minute)
+        expected = usual_share * requests
+        if day.errors[minute] - expected >= max(1, limit, _SIGMAS * math.sqrt(expected)):
+            bursts.add(minute)
+    return bursts
+
+
+def _minutes_of(began: float, ended: float) -> set[int]:
+    """Return the steps that may have the errors of some time. A scrape comes later than those."""
+    first = math.ceil(max(began, -LOOKBACK_SECONDS) / MINUTE)
+    return set(range(first, math.ceil(ended / MINUTE) + 2))
+
+
+def weigh_fall(workload: str, errors: int, past: Past, kill: Kill, known: Sequence[Kill]) -> Hurt:
+    """Record a workload's errors in an eviction, with what speaks against chance.
+
+    ``known`` are all kills that chaosd has records of.
+    """
+    counted = [each for each in known if each.shown.bystanders and each.shown.bystanders.counted]
+    others = [each for each in counted if each.workload not in (kill.workload, workload)]
+    newest = sorted(others, key=lambda each: each.at)[-_COMPARED_KILLS:]
+    has_failed_in_most = sum(workload in each.affected for each in newest) > len(newest) / 2
+    # One day of history doesn't show a weekly job.
+    gaps = (kill.at - each.at + _SAME_TIME for each in counted if workload in each.affected)
+    is_weekly = any(gap >= _WEEK and gap % _WEEK <= 2 * _SAME_TIME for gap in gaps)
+    has_own_failures = kill.shown.checks.get(kill.workload, ServiceCheck()).failed > 0
+    if (has_failed_in_most or is_weekly) and not has_own_failures:
+        return Hurt(workload, errors=errors)
+    is_specific = past.calm_seconds > 0 and (
+        has_own_failures or bool(newest and past.has_yesterday)
+    )
+    return Hurt(workload, calm=past.calm_seconds, errors=errors, is_specific=is_specific)

@@ -1,0 +1,350 @@
+"""The eviction of a backend is judged by the errors that the gateway counts for other Services.
+
+One Prometheus has a day of each story, as if those were clusters. The victim is ``stock``, and
+``cart`` calls it.
+"""
+
+import time
+from collections.abc import Iterator
+from datetime import timedelta
+from typing import Any
+from urllib.request import urlopen
+
+import pytest
+from msgspec.structs import replace
+
+from chaosd.config.model import Action
+from chaosd.config.model import Prometheus as Server
+from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.cascades import Cascades
+from chaosd.evidence.completeness import is_complete
+from chaosd.evidence.selection.past_kills import summarize_kill
+from chaosd.evidence.strangers import without_strangers
+from chaosd.evidence.weakness_table import FAILS_CALLERS
+from chaosd.evidence.wording.account import tell_intent
+from chaosd.evidence.wording.long_form import describe_measurement
+from chaosd.history.answer import newest_kills
+from chaosd.ledger.ledger import Intent
+from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, Shown
+from chaosd.ledger.traffic import AFTER, Counted, OtherServices
+from chaosd.measure.traffic.victim_errors import RealTraffic
+from tests.evidence.outputs import record_of
+from tests.measure.traffic_shop import Shop
+from tests.support import scenarios
+from tests.support.scenes.scene import only
+from tests.support.traffic import counted
+from tests.tools.monitoring.prometheus import Prometheus
+from tests.victims.etcd.stub import Request, Stub, http
+
+pytestmark = pytest.mark.slow
+
+HOUR, DAY = 3600, 86_400
+FIRST, EARLIER = -4 * HOUR - 1900, -2 * HOUR - 900
+"""When the victim's last two kills were."""
+STOCK, CART, MAIL = (f"shop/Deployment/{name}" for name in ("stock", "cart", "mail"))
+CALM = {f"shop-calm{number}": () for number in range(5)}
+STORIES: dict[str, dict[str, tuple[int, ...]]] = {
+    "calm": {"shop-cart": ()},
+    "once": {"shop-cart": (0,)},
+    "twice": {"shop-cart": (EARLIER, 0)},
+    "again": {"shop-cart": (FIRST, EARLIER, 0)},
+    "incident": {"shop-cart": (FIRST, EARLIER, -400, 0)},
+    "elsewhere": {"site-cart": (FIRST, EARLIER, 0)},
+    "flaps": {"shop-cart": (*range(-DAY + 1000, -2000, 1300), FIRST, EARLIER, 0)},
+    "daily": {"shop-cart": (-DAY, 0)},
+    "hourly": {"shop-cart": tuple(range(-10 * HOUR, 1, HOUR))},
+    "after another": {"shop-cart": (-200, 0)},
+    "stalls": dict.fromkeys(("shop-cart", "shop-web", *CALM), (FIRST, EARLIER, 0)),
+    "unscraped": {"shop-cart": ()},
+}
+"""When each Service fails all its requests for 6 s, in seconds since the kill."""
+HEALTH = ServiceCheck(Served.YES, "stock", Method.PROBE_PATH, tries=200)
+PAGE = replace(HEALTH, method=Method.PATH, path="/items", path_hash="items")
+
+
+def scrapes(killed: float) -> Iterator[str]:
+    for story, services in STORIES.items():
+        end = 20 if story == "unscraped" else 2400
+        times = [*range(-DAY - 600, -2400, 60), *range(-2400, end, 15)]
+        yield from (f'up{{story="{story}"}} 1 {killed + at:.0f}' for at in times)
+        for name, bursts in (CALM | services).items():
+            labels = f'story="{story}",service="{name}-80@kubernetes"'
+            for at in times if bursts else times[-400:]:
+                errors = sum(8 * min(6, max(0, at - start - 5)) for start in bursts)
+                for code, total in ((200, 8 * (at - times[0]) - errors), (502, errors)):
+                    if total:
+                        series = f'traefik_service_requests_total{{code="{code}",{labels}}}'
+                        yield f"{series} {total} {killed + at:.0f}"
+
+
+@pytest.fixture(scope="module")
+def killed() -> float:
+    return time.time() - AFTER - 30
+
+
+@pytest.fixture(scope="module")
+def url(tmp_path_factory: pytest.TempPathFactory, killed: float) -> Iterator[str]:
+    folder = tmp_path_factory.mktemp("backends")
+    (folder / "samples").write_text("\n".join([*scrapes(killed), "# EOF\n"]))
+    with Prometheus(folder, folder / "samples") as prometheus:
+        yield prometheus.url
+
+
+class Eviction:
+    """An eviction in which chaosd's own requests were answered, and whose counts are due."""
+
+    def __init__(
+        self, url: str, killed: float, story: str, check: ServiceCheck = PAGE, victim: str = "stock"
+    ) -> None:
+        server = Server(url=url, alerts="none", cluster_labels=f'story="{story}"')
+        self.shop = Shop(server, killed, victim, ["cart", *(name[5:] for name in CALM)])
+        self.context = self.shop.process.context
+        first = only(self.shop.scene)
+        self._id = first.id
+        self.context.showed(first.id, Shown(checks={first.workload: check}))
+        self.shop.hit(victim)
+
+    @property
+    def intent(self) -> Intent:
+        intent = self.context.store.newest().ledger.find(self._id)
+        assert intent is not None
+        return intent
+
+    def count(self) -> Intent:
+        self.shop.count_all()
+        return self.intent
+
+    def add(self, seconds: float, shown: Shown, workload: str | None = None) -> None:
+        """Record another kill, so many ``seconds`` after this one."""
+        intent = self.intent
+        at = intent.reserved_at + timedelta(seconds=seconds)
+        times: dict[str, Any] = dict.fromkeys(
+            ("reserved_at", "settled_at", "verdict_at", "recovered_at", "closed_at"), at
+        )
+        other = replace(intent, id=f"{seconds}", shown=shown, **times)
+        if workload:
+            other = replace(other, workload=workload, uids={}, workloads=())
+        self.context.change(lambda old: replace(old, outcomes={**old.outcomes, other.id: other}))
+
+    def add_strikes(
+        self,
+        caller: str = CART,
+        *,
+        is_widespread: bool = False,
+        calm: int = 4 * HOUR,
+        times: tuple[int, ...] = (FIRST, EARLIER),
+    ) -> None:
+        """Record earlier kills of the victim, in which ``caller`` failed after a ``calm`` time."""
+        fall = Hurt(caller, calm=calm, errors=48, is_specific=True)
+        others = OtherServices(1, 48, is_widespread, is_strike=not is_widespread)
+        shown = Shown(
+            checks=self.intent.shown.checks,
+            bystanders=Bystanders(6, (fall,), counted=6, counted_seconds=100),
+            traffic={self.intent.workload: Counted(others=others)},
+        )
+        for seconds in times:
+            self.add(seconds, shown)
+
+    def add_other_victim(self, seconds: float = -1500, *hurt: Hurt) -> None:
+        self.add(seconds, Shown(bystanders=Bystanders(6, hurt, counted=6)), MAIL)
+
+    def list_weak_bystanders(self) -> list[str]:
+        cascades = Cascades()
+        for kill in newest_kills(self.context.store.newest().ledger).values():
+            cascades.note(kill)
+        return [*cascades.weaknesses()]
+
+
+def codes_of(intent: Intent) -> list[str]:
+    return [weakness.code for _, weakness in assess_intent(intent).weaknesses]
+
+
+@pytest.mark.parametrize(
+    ("story", "outcome"),
+    [
+        ("calm", "survived"),
+        ("once", "recovered"),
+        ("elsewhere", "recovered"),  # even in a namespace that chaosd knows nothing of
+        ("flaps", "recovered"),
+        ("daily", "survived"),
+        ("hourly", "survived"),
+        ("stalls", "recovered"),
+        ("unscraped", "unmeasured"),
+    ],
+)
+def test_a_pass_needs_calm_counts_of_the_other_services(url, killed, story, outcome):
+    eviction = Eviction(url, killed, story)
+    assert not is_complete(eviction.intent, eviction.context.clock.now())
+    intent = eviction.count()
+    assert assess_intent(intent).outcome == outcome
+    assert not codes_of(intent)
+    (summary,) = summarize_kill(record_of(intent))
+    assert summary.awaits_repeat is (outcome == "recovered")
+
+
+@pytest.mark.parametrize(("story", "seconds"), [("daily", -DAY), ("after another", -200)])
+def test_errors_in_an_earlier_kill_excuse_none_in_this_one(url, killed, story, seconds):
+    eviction = Eviction(url, killed, story)
+    eviction.add_other_victim(seconds)
+    assert assess_intent(eviction.count()).outcome == "recovered"
+
+
+def test_the_first_strike_says_whose_users_failed_and_what_to_try(url, killed):
+    intent = Eviction(url, killed, "once", HEALTH).count()
+    account = tell_intent(intent)
+    assert account.word == "recovered"
+    assert f"Users of {CART} got 48 errors, which may be chance" in account.cost
+    assert "repeat the test. If the errors come back, fix this workload or its" in account.next_step
+    assert assess_intent(intent).workloads[STOCK].may_be_chance(FAILS_CALLERS)
+
+
+def test_a_repeat_fails_the_backend_and_is_its_only_finding(url, killed):
+    eviction = Eviction(url, killed, "again", HEALTH)
+    eviction.add_strikes()
+    eviction.add_other_victim()
+    intent = eviction.count()
+    account = tell_intent(intent)
+    assert account.word == "not survived"
+    assert f"Users of {CART} got 48 errors, as in 2 earlier such tests" in account.cost
+    assert all(fix in account.next_step for fix in ("preStop", "reconnect", "chaosd.io/check-path"))
+    assert (codes_of(intent), eviction.list_weak_bystanders()) == ([FAILS_CALLERS], [])
+
+
+def test_events_and_metrics_have_that_result_without_the_callers_name(url, killed):
+    eviction = Eviction(url, killed, "elsewhere", HEALTH)
+    cluster = eviction.shop.scene.cluster
+    scenarios.deployment(cluster, "site", "cart", 1)
+    scenarios.endpoints(cluster, "site", "cart")
+    eviction.add_strikes("site/Deployment/cart")
+    eviction.add_other_victim()
+    eviction.shop.scene.run(5)
+    for pod in cluster.all("pods", "site"):
+        pod["metadata"]["creationTimestamp"] = "2020-01-01T00:00:00Z"
+    intent = eviction.count()
+    assert "site/Deployment/cart" in tell_intent(intent).cost
+    published = tell_intent(without_strangers(intent))
+    assert (published.word, "1 other Service" in published.cost) == ("not survived", True)
+    assessed = assess_intent(intent).workloads[STOCK]
+    assert (
+        "site"
+        not in f"{published} {assessed.weaknesses} {describe_measurement(assessed.measurement)}"
+    )
+
+
+def test_if_the_backends_page_kept_answering_the_caller_needs_the_fix(url, killed):
+    eviction = Eviction(url, killed, "again")
+    eviction.add_strikes()
+    eviction.add_other_victim()
+    intent = eviction.count()
+    account = tell_intent(intent)
+    assert (account.word, "they reconnect" in account.next_step) == ("recovered", True)
+    assert (codes_of(intent), eviction.list_weak_bystanders()) == ([], [CART])
+
+
+def restart_caller(eviction: Eviction) -> None:
+    for pod in eviction.shop.scene.cluster.all("pods", "shop"):
+        if pod["metadata"]["name"].startswith("cart"):
+            pod["metadata"]["creationTimestamp"] = f"{eviction.intent.reserved_at:%FT%TZ}"
+
+
+@pytest.mark.parametrize(
+    "doubt", ["flaps", "no other victim", "fails in any kill", "rollout", "other kill", "stall"]
+)
+def test_errors_that_may_have_another_cause_only_withhold_the_pass(url, killed, doubt):
+    eviction = Eviction(
+        url, killed, {"flaps": "flaps", "stall": "stalls"}.get(doubt, "again"), HEALTH
+    )
+    eviction.add_strikes(calm=1300 if doubt == "flaps" else 4 * HOUR)
+    if doubt == "fails in any kill":
+        eviction.add_other_victim(-1500, Hurt(CART, errors=48))
+    elif doubt != "no other victim":
+        eviction.add_other_victim(3 if doubt == "other kill" else -1500)
+    if doubt == "rollout":
+        restart_caller(eviction)
+    assessed = assess_intent(eviction.count()).workloads[STOCK]
+    assert (assessed.outcome, assessed.has_withstood) == ("recovered", False)
+    assert eviction.list_weak_bystanders() == []
+
+
+def test_two_evictions_blame_nobody_even_after_a_calm_day(url, killed):
+    eviction = Eviction(url, killed, "twice", HEALTH)
+    eviction.add_strikes(calm=DAY, times=(EARLIER,))
+    eviction.add_other_victim()
+    assert assess_intent(eviction.count()).outcome == "recovered"
+
+
+@pytest.mark.parametrize(("is_widespread", "outcome"), [(False, "recovered"), (True, "failed")])
+def test_errors_in_another_victims_kill_end_the_calm_unless_most_had_them(
+    url, killed, is_widespread, outcome
+):
+    eviction = Eviction(url, killed, "incident", HEALTH)
+    eviction.add_strikes()
+    eviction.add_other_victim()
+    traffic = {MAIL: Counted(others=OtherServices(1, 48, is_widespread))}
+    eviction.add(-400, Shown(traffic=traffic), MAIL)
+    assert assess_intent(eviction.count()).outcome == outcome
+
+
+def test_failures_of_chaosds_own_requests_need_no_other_victim(url, killed):
+    eviction = Eviction(url, killed, "again", replace(HEALTH, failed=2))
+    eviction.add_strikes()
+    assert assess_intent(eviction.count()).outcome == "failed"
+
+
+def test_a_backend_that_all_services_call_fails_when_that_repeats(url, killed):
+    eviction = Eviction(url, killed, "stalls")
+    eviction.add_strikes(is_widespread=True)
+    eviction.add_other_victim()
+    assert assess_intent(eviction.count()).outcome == "failed"
+    assert eviction.list_weak_bystanders() == []
+
+
+@pytest.mark.parametrize(
+    ("was_widespread", "outcome"), [(None, "unmeasured"), (False, "unmeasured"), (True, "failed")]
+)
+def test_a_stall_of_the_gateway_is_no_strike_unless_it_repeats(
+    url, killed, was_widespread, outcome
+):
+    eviction = Eviction(url, killed, "stalls", victim="web")
+    if was_widespread is not None:
+        harm = replace(counted(30), is_widespread=was_widespread)
+        eviction.add(EARLIER, Shown(traffic={eviction.intent.workload: harm}))
+    intent = eviction.count()
+    assert assess_intent(intent).outcome == outcome
+    assert bool(codes_of(intent)) is (outcome == "failed")
+
+
+def test_the_next_leader_counts_without_the_pods_that_the_last_one_read(url, killed):
+    eviction = Eviction(url, killed, "once")
+    shop = eviction.shop
+    eviction.context.showed(eviction.intent.id, Shown(bystanders=Bystanders(why="restarted")))
+    shop.traffic.count_due()
+    shop.forget_waiting()
+    shop.traffic = RealTraffic(eviction.context, shop.process.connection.api, lambda do: do())
+    intent = eviction.count()
+    assert (assess_intent(intent).outcome, record_of(intent).affected) == ("recovered", (CART,))
+
+
+@pytest.mark.parametrize("failing_query", ["sum+by+%28exported", "resets", "%3A5s%5D", "%3A60s%5D"])
+def test_no_failed_query_is_swallowed(url, killed, failing_query):
+    failures = [http(b"no healthy upstream", 503)]
+
+    def forward(request: Request) -> bytes:
+        if failing_query in request.path and failures:
+            return failures.pop()
+        with urlopen(url + request.path) as response:
+            return http(response.read())
+
+    with Stub(forward) as stub:
+        eviction = Eviction(stub.url, killed, "once")
+        assert assess_intent(eviction.count()).outcome == "unmeasured"
+        eviction.shop.scene.run(16)
+        eviction.shop.run_queries()
+    assert assess_intent(eviction.intent).outcome == "recovered"
+
+
+def test_a_crash_excuses_the_errors_until_its_recovery(url, killed):
+    server = Server(url=url, alerts="none", cluster_labels='story="once"')
+    bystanders = Shop(server, killed, "stock", ["cart"], action=Action.CRASH).count().bystanders
+    assert bystanders is not None
+    assert (bystanders.counted, bystanders.hurt) == (6, ())
