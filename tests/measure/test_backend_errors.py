@@ -52,6 +52,7 @@ STORIES: dict[str, dict[str, tuple[int, ...]]] = {
     "elsewhere": {"site-cart": (FIRST, EARLIER, 0)},
     "flaps": {"shop-cart": (*range(-DAY + 1000, -2000, 1300), FIRST, EARLIER, 0)},
     "daily": {"shop-cart": (-DAY, 0)},
+    "flapped yesterday": {"shop-cart": (*range(-DAY, -2000, 4700), 0)},
     "hourly": {"shop-cart": tuple(range(-10 * HOUR, 1, HOUR))},
     "after another": {"shop-cart": (-200, 0)},
     "stalls": dict.fromkeys(("shop-cart", "shop-web", *CALM), (FIRST, EARLIER, 0)),
@@ -167,6 +168,7 @@ def codes_of(intent: Intent) -> list[str]:
         ("elsewhere", "recovered"),  # even in a namespace that chaosd knows nothing of
         ("flaps", "recovered"),
         ("daily", "survived"),
+        ("flapped yesterday", "recovered"),  # at the same time, by chance
         ("hourly", "survived"),
         ("stalls", "recovered"),
         ("unscraped", "unmeasured"),

@@ -30,6 +30,8 @@ _SIGMAS = 5
 """A Service that always has some errors exceeds fewer standard deviations in some minute a day."""
 _MIN_HOURS = 3
 """A burst at the same minute of so many hours in a row shows a schedule."""
+_MAX_COINCIDENCE = 1 / 100
+"""One at the same time yesterday shows a schedule if it is at most this likely to be chance."""
 _COMPARED_KILLS = 10
 """With how many of the newest kills of other victims a Service's errors are compared."""
 _WEEK, _SAME_TIME = timedelta(weeks=1), timedelta(minutes=5)
@@ -68,7 +70,10 @@ def judge_past(
     hours = [minutes for minutes in same_times if minutes and minutes <= free]
     alike = _find_bursts(day, served, counts, _ALIKE_SHARE)
     is_hourly = sum(bool(minutes & alike) for minutes in hours[:_MIN_HOURS]) == _MIN_HOURS
-    if is_hourly or (yesterday in hours and yesterday & alike):
+    # A Service that also has such errors at other times may have had yesterday's by chance.
+    strays = (alike & free).difference(*same_times)
+    is_rare = len(strays) * len(yesterday) <= len(free) * _MAX_COINCIDENCE
+    if is_hourly or (yesterday in hours and yesterday & alike and is_rare):
         return Past(is_scheduled=True)
 
     bursts = _find_bursts(day, served, counts, _BURST_SHARE)
