@@ -143,15 +143,19 @@ def judge_traffic(counted: Counted) -> Reading | None:
     return worst
 
 
-def is_widespread(services: Iterable[tuple[Requests, Requests]]) -> bool:
-    """Whether most Services had extra errors, by their requests before a kill and after it."""
+def list_widespread_errors(services: Iterable[tuple[Requests, Requests]]) -> list[int]:
+    """Return the errors of each Service that had extra ones, provided that most had.
+
+    ``services`` are their requests before a kill and after it.
+    """
+    controls = [each for each in services if each[1].total >= _MIN_CONTROL_REQUESTS]
     # One Service's few errors prove nothing, but those of most Services at once do.
     failed = [
-        after.errors > 1 + 2 * after.total * before.share
-        for before, after in services
-        if after.total >= _MIN_CONTROL_REQUESTS
+        round(after.errors)
+        for before, after in controls
+        if after.errors > 1 + 2 * after.total * before.share
     ]
-    return len(failed) >= _MIN_CONTROLS and sum(failed) > len(failed) / 2
+    return failed if len(controls) >= _MIN_CONTROLS and len(failed) > len(controls) / 2 else []
 
 
 def has_extra_errors(counts: SourceCounts) -> bool:

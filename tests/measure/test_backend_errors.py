@@ -53,6 +53,7 @@ STORIES: dict[str, dict[str, tuple[int, ...]]] = {
     "flaps": {"shop-cart": (*range(-DAY + 1000, -2000, 1300), FIRST, EARLIER, 0)},
     "daily": {"shop-cart": (-DAY, 0)},
     "flapped yesterday": {"shop-cart": (*range(-DAY, -2000, 4700), 0)},
+    "a little everywhere": dict.fromkeys(("shop-cart", *CALM), (0,)),
     "hourly": {"shop-cart": tuple(range(-10 * HOUR, 1, HOUR))},
     "after another": {"shop-cart": (-200, 0)},
     "stalls": dict.fromkeys(("shop-cart", "shop-web", *CALM), (FIRST, EARLIER, 0)),
@@ -72,6 +73,7 @@ def scrapes(killed: float) -> Iterator[str]:
             labels = f'story="{story}",service="{name}-80@kubernetes"'
             for at in times if bursts else times[-400:]:
                 errors = sum(8 * min(6, max(0, at - start - 5)) for start in bursts)
+                errors = min(2, errors) if story == "a little everywhere" else errors
                 for code, total in ((200, 8 * (at - times[0]) - errors), (502, errors)):
                     if total:
                         series = f'traefik_service_requests_total{{code="{code}",{labels}}}'
@@ -171,6 +173,7 @@ def codes_of(intent: Intent) -> list[str]:
         ("flapped yesterday", "recovered"),  # at the same time, by chance
         ("hourly", "survived"),
         ("stalls", "recovered"),
+        ("a little everywhere", "recovered"),
         ("unscraped", "unmeasured"),
     ],
 )

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosd.evidence.traffic_rule import has_extra_errors, is_widespread
+from chaosd.evidence.traffic_rule import has_extra_errors, list_widespread_errors
 from chaosd.ledger.traffic import Requests
 from chaosd.measure.traffic.count import Window, summarize
 from chaosd.measure.traffic.prometheus import RequestCounter, Timeline
@@ -34,4 +34,5 @@ def test_a_caller_has_extra_errors_if_its_clients_met_some(story: str) -> None:
 @pytest.mark.parametrize("story", KILLS)
 def test_errors_are_widespread_in_a_stall_and_if_most_services_call_the_victim(story: str) -> None:
     services = [(Requests(*each[:2]), Requests(*each[2:])) for each in KILLS[story]["services"]]
-    assert is_widespread(services) is (story in ("the gateway stalls", "most Services call it"))
+    is_widespread = story in ("the gateway stalls", "most Services call it")
+    assert bool(list_widespread_errors(services)) is is_widespread

@@ -28,8 +28,8 @@ from chaosd.evidence.traffic_rule import (
     Level,
     has_extra_errors,
     is_clearly_worse,
-    is_widespread,
     judge_with_allowance,
+    list_widespread_errors,
 )
 from chaosd.history.records import Kill
 from chaosd.ledger.ledger import Intent
@@ -87,7 +87,7 @@ def have_most_failed(store: Store, own: Sequence[RequestCounter], window: Window
         of_all = replace(counter, selectors=tuple(selectors_for_all(counter.source)))
         with suppress(InDoubtError):  # the victim's counts from this source say why
             services = _survey_others(store, of_all, [counter], window.end_seconds(own))
-            if is_widespread((service.before, service.after) for service in services):
+            if list_widespread_errors((service.before, service.after) for service in services):
                 return True
     return False
 
@@ -135,7 +135,7 @@ class BystanderCount:
         seconds = self._window.end_seconds(counters)
         services: list[Surveyed] = []
         missing = []
-        has_most = False
+        widespread: list[int] = []
         for counter in counters:
             source = SourceCounts(counter.source.name, who=counter.source.who)
             try:
@@ -146,7 +146,7 @@ class BystanderCount:
             has_gap, is_unscraped = self._store.find_gap(counter, seconds)
             source = replace(source, has_gap=has_gap, is_unscraped=is_unscraped)
             missing += [source] if source.is_incomplete else []
-            has_most |= is_widespread((service.before, service.after) for service in surveyed)
+            widespread += list_widespread_errors((each.before, each.after) for each in surveyed)
             services += surveyed
 
         falls = sorted(self._find_falls(services, seconds), key=lambda fall: -fall.errors)
@@ -158,9 +158,11 @@ class BystanderCount:
             counted=len(services),
             counted_seconds=0 if self._has_allowance else round(seconds),
         )
-        is_strike = not has_most and any(fall.calm >= _STRIKE_CALM_SECONDS for fall in hurt)
-        others = OtherServices(len(falls), sum(fall.errors for fall in falls), has_most, is_strike)
-        is_judged = not self._has_allowance and (falls or (services and not missing))
+        is_strike = not widespread and any(fall.calm >= _STRIKE_CALM_SECONDS for fall in hurt)
+        # Errors of most Services withhold the pass even if each has too few for a fall.
+        errors = max([fall.errors for fall in falls], widespread, key=len)
+        others = OtherServices(len(errors), sum(errors), bool(widespread), is_strike)
+        is_judged = not self._has_allowance and (errors or (services and not missing))
         return BystanderCounts(bystanders, others if is_judged else None, tuple(missing))
 
     def _find_falls(self, services: Iterable[Surveyed], seconds: float) -> Iterator[Hurt]:
