@@ -61,7 +61,7 @@ _MAX_HIDDEN_SECONDS = 5.0
 
 # For the control.
 _MIN_CONTROLS = 5
-_MIN_CONTROL_REQUESTS = 50
+MIN_CONTROL_REQUESTS = 50
 """A Service with fewer requests may have had none during a stall of some seconds."""
 
 # For a kill with an allowance.
@@ -148,7 +148,7 @@ def list_widespread_errors(services: Iterable[tuple[Requests, Requests]]) -> lis
 
     ``services`` are their requests before a kill and after it.
     """
-    controls = [each for each in services if each[1].total >= _MIN_CONTROL_REQUESTS]
+    controls = [each for each in services if each[1].total >= MIN_CONTROL_REQUESTS]
     # One Service's few errors prove nothing, but those of most Services at once do.
     failed = [
         round(after.errors)

@@ -20,6 +20,7 @@ from chaosd.evidence.cascades import Cascades
 from chaosd.evidence.completeness import is_complete
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.strangers import without_strangers
+from chaosd.evidence.traffic_findings import with_traffic_findings
 from chaosd.evidence.weakness_table import FAILS_CALLERS
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.evidence.wording.long_form import describe_measurement
@@ -54,6 +55,7 @@ STORIES: dict[str, dict[str, tuple[int, ...]]] = {
     "daily": {"shop-cart": (-DAY, 0)},
     "flapped yesterday": {"shop-cart": (*range(-DAY, -2000, 4700), 0)},
     "a little everywhere": dict.fromkeys(("shop-cart", *CALM), (0,)),
+    "idle": {"shop-cart": ()},
     "hourly": {"shop-cart": tuple(range(-10 * HOUR, 1, HOUR))},
     "after another": {"shop-cart": (-200, 0)},
     "stalls": dict.fromkeys(("shop-cart", "shop-web", *CALM), (FIRST, EARLIER, 0)),
@@ -74,7 +76,8 @@ def scrapes(killed: float) -> Iterator[str]:
             for at in times if bursts else times[-400:]:
                 errors = sum(8 * min(6, max(0, at - start - 5)) for start in bursts)
                 errors = min(2, errors) if story == "a little everywhere" else errors
-                for code, total in ((200, 8 * (at - times[0]) - errors), (502, errors)):
+                requests = 1 if story == "idle" else 8 * (at - times[0])
+                for code, total in ((200, requests - errors), (502, errors)):
                     if total:
                         series = f'traefik_service_requests_total{{code="{code}",{labels}}}'
                         yield f"{series} {total} {killed + at:.0f}"
@@ -192,6 +195,14 @@ def test_errors_in_an_earlier_kill_excuse_none_in_this_one(url, killed, story, s
     eviction = Eviction(url, killed, story)
     eviction.add_other_victim(seconds)
     assert assess_intent(eviction.count()).outcome == "recovered"
+
+
+@pytest.mark.parametrize("story", ["calm", "idle"])
+def test_only_a_gateway_with_requests_shows_that_callers_no_longer_fail(url, killed, story):
+    intent = Eviction(url, killed, story).count()
+    shown = with_traffic_findings(intent.shown, STOCK)
+    assert (FAILS_CALLERS in shown.passed) is (story == "calm")
+    assert assess_intent(intent).outcome == "survived"
 
 
 def test_the_first_strike_says_whose_users_failed_and_what_to_try(url, killed):

@@ -25,6 +25,7 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.api_client.resources import ENDPOINT_SLICES
 from chaosd.evidence.cascades import was_widespread
 from chaosd.evidence.traffic_rule import (
+    MIN_CONTROL_REQUESTS,
     Level,
     has_extra_errors,
     is_clearly_worse,
@@ -98,7 +99,7 @@ class BystanderCounts(Struct, frozen=True):
     bystanders: Bystanders
     """The comparison of pods, with the workloads that had errors added."""
     others: OtherServices | None
-    """None if they don't judge the kill, or may lack errors and show none."""
+    """None if they don't judge the kill, or show no errors but are idle or incomplete."""
     missing: tuple[SourceCounts, ...]
     """The sources that may have counted more errors, each with the reason."""
 
@@ -162,7 +163,8 @@ class BystanderCount:
         # Errors of most Services withhold the pass even if each has too few for a fall.
         errors = max([fall.errors for fall in falls], widespread, key=len)
         others = OtherServices(len(errors), sum(errors), bool(widespread), is_strike)
-        is_judged = not self._has_allowance and (errors or (services and not missing))
+        has_requests = any(each.after.total >= MIN_CONTROL_REQUESTS for each in services)
+        is_judged = not self._has_allowance and (errors or (has_requests and not missing))
         return BystanderCounts(bystanders, others if is_judged else None, tuple(missing))
 
     def _find_falls(self, services: Iterable[Surveyed], seconds: float) -> Iterator[Hurt]:
