@@ -282,6 +282,14 @@ def test_errors_that_may_have_another_cause_only_withhold_the_pass(url, killed, 
     assert eviction.list_weak_bystanders() == []
 
 
+def test_errors_beside_another_kill_still_say_whose_users_failed(url, killed):
+    eviction = Eviction(url, killed, "once", HEALTH)
+    eviction.add_other_victim(3)
+    intent = eviction.count()
+    assert f"Users of {CART} got 48 errors" in tell_intent(intent).cost
+    assert not codes_of(intent)
+
+
 def test_two_evictions_blame_nobody_even_after_a_calm_day(url, killed):
     eviction = Eviction(url, killed, "twice", HEALTH)
     eviction.add_strikes(calm=DAY, times=(EARLIER,))

@@ -218,11 +218,10 @@ class BystanderCount:
         # Errors that another kill or a rollout may explain accuse nobody. But they may hide the
         # victim's, so they still withhold its pass.
         failing = counts.failing or (0, counts.seconds)
-        if any(is_under_way(other, intent, *failing) for other in self._other_kills):
-            return Hurt("", errors=errors)
+        has_other_kill = any(is_under_way(other, intent, *failing) for other in self._other_kills)
         workload, has_new_pods = self._find_workload(service)
         kill = Kill.of(intent)
-        if has_new_pods or not (workload and kill):
+        if has_other_kill or has_new_pods or not (workload and kill):
             return Hurt(workload, errors=errors)
         return weigh_fall(workload, errors, past, kill, self._read_kills())
 
