@@ -14,6 +14,7 @@ from datetime import timedelta
 
 from msgspec import Struct
 
+from chaosd.evidence.cascades import find_other_services
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Hurt, ServiceCheck
 from chaosd.ledger.traffic import LATE, SourceCounts
@@ -35,6 +36,8 @@ _MAX_COINCIDENCE = 1 / 100
 _COMPARED_KILLS = 10
 """With how many of the newest kills of other victims a Service's errors are compared."""
 _WEEK, _SAME_TIME = timedelta(weeks=1), timedelta(minutes=5)
+_SAME_START = timedelta(seconds=15)
+"""Kills that begin this close to one time of the week count the errors of the same job."""
 
 type Spans = Sequence[tuple[float, float]]
 """When some kills began and ended, in seconds since this one."""
@@ -121,9 +124,7 @@ def weigh_fall(workload: str, errors: int, past: Past, kill: Kill, known: Sequen
     others = [each for each in counted if each.workload not in (kill.workload, workload)]
     newest = sorted(others, key=lambda each: each.at)[-_COMPARED_KILLS:]
     has_failed_in_most = sum(workload in each.affected for each in newest) > len(newest) / 2
-    # One day of history doesn't show a weekly job.
-    gaps = (kill.at - each.at + _SAME_TIME for each in counted if workload in each.affected)
-    is_weekly = any(gap >= _WEEK and gap % _WEEK <= 2 * _SAME_TIME for gap in gaps)
+    is_weekly = _may_be_weekly(workload, kill, counted, others)
     has_own_failures = kill.shown.checks.get(kill.workload, ServiceCheck()).failed > 0
     if (has_failed_in_most or is_weekly) and not has_own_failures:
         return Hurt(workload, errors=errors)
@@ -131,3 +132,32 @@ def weigh_fall(workload: str, errors: int, past: Past, kill: Kill, known: Sequen
         has_own_failures or bool(newest and past.has_yesterday)
     )
     return Hurt(workload, calm=past.calm_seconds, errors=errors, is_specific=is_specific)
+
+
+def _may_be_weekly(
+    workload: str, kill: Kill, counted: Sequence[Kill], others: Sequence[Kill]
+) -> bool:
+    """Whether a workload's errors may be those of a weekly job, which one day doesn't show.
+
+    They may if it had some at that time in an earlier week. But such a job would also have shown
+    in the kills of ``others`` at that time, so most of those since then can rule it out.
+    """
+
+    def is_weeks_ago(earlier: Kill, tolerance: timedelta) -> bool:
+        gap = kill.at - earlier.at + tolerance
+        return gap >= _WEEK and gap % _WEEK <= 2 * tolerance
+
+    falls = [it.at for it in counted if workload in it.affected and is_weeks_ago(it, _SAME_TIME)]
+    if not falls:
+        return False
+    since = min(falls)
+    controls = [each for each in others if each.at >= since and is_weeks_ago(each, _SAME_START)]
+    return sum(_shows_calm(each, workload) for each in controls) <= len(controls) / 2
+
+
+def _shows_calm(kill: Kill, workload: str) -> bool:
+    """Whether a kill would have recorded any errors of another workload by name, and has none."""
+    others, bystanders = find_other_services(kill.shown, kill.workload), kill.shown.bystanders
+    if others is None or bystanders is None or workload in kill.affected:
+        return False
+    return others.failing <= sum(bool(hurt.errors) for hurt in bystanders.hurt)
