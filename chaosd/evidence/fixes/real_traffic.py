@@ -35,10 +35,11 @@ FIX_AFTER_OUTAGE = (
     "Check whether a restarted pod is Ready before it can serve, and whether callers reconnect."
 )
 FIX_EITHER_SIDE = (
-    "Fix this workload or its caller. Here, add a preStop sleep, exit gracefully on SIGTERM, and"
-    " make the readiness probe fail until the pod can serve. In the caller, reconnect after an"
-    " error. To tell which it is, name a path of this workload in chaosd.io/check-path, run"
-    " `chaosd forgive` for it, and test again: if that path keeps answering, fix the caller."
+    "Change this workload or its caller. In this workload, add a preStop sleep, exit gracefully on"
+    " SIGTERM, and make the readiness probe fail until the pod can serve. In the caller, reconnect"
+    " after an error. To tell which is at fault, name a path that the caller uses in this"
+    " workload's chaosd.io/check-path, run `chaosd forgive` for this workload, and test again: if"
+    " that path keeps answering, fix the caller."
 )
 NO_COUNTS = "it hasn't received Prometheus' counts for a kill"
 _MAX_NAMES = 2
