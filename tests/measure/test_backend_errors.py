@@ -310,6 +310,17 @@ def test_errors_in_another_victims_kill_end_the_calm_unless_most_had_them(
     assert assess_intent(eviction.count()).outcome == outcome
 
 
+def test_a_stall_in_the_only_other_kill_shows_no_schedule(url, killed):
+    eviction = Eviction(url, killed, "incident", HEALTH)
+    eviction.add_strikes()
+    stalled = Shown(
+        bystanders=Bystanders(6, (Hurt(CART, errors=48),), counted=6),
+        traffic={MAIL: Counted(others=OtherServices(6, 288, is_widespread=True))},
+    )
+    eviction.add(-400, stalled, MAIL)
+    assert codes_of(eviction.count()) == [FAILS_CALLERS]
+
+
 def test_failures_of_chaosds_own_requests_need_no_other_victim(url, killed):
     eviction = Eviction(url, killed, "again", replace(HEALTH, failed=2))
     eviction.add_strikes()

@@ -14,7 +14,7 @@ from datetime import timedelta
 
 from msgspec import Struct
 
-from chaosd.evidence.cascades import find_other_services
+from chaosd.evidence.cascades import find_other_services, was_widespread
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Hurt, ServiceCheck
 from chaosd.ledger.traffic import LATE, SourceCounts
@@ -80,9 +80,11 @@ def judge_past(
         return Past(is_scheduled=True)
 
     bursts = _find_bursts(day, served, counts, _BURST_SHARE)
-    failed_kills = sum(bool(minutes & bursts) for minutes in other_kills)
+    # In a stall, every Service has errors, so it shows nothing about this one.
+    compared = [minutes for minutes in other_kills if minutes and minutes not in stalled_kills]
+    failed_kills = sum(bool(minutes & bursts) for minutes in compared)
     # A few other victims may be backends of the same Service. With most, it is the schedule.
-    if yesterday & bursts or failed_kills > len([*filter(None, other_kills)]) / 2:
+    if yesterday & bursts or failed_kills > len(compared) / 2:
         return Past()
     # Similar errors without this victim may be the start of some trouble that is still going on.
     last_burst = max(alike.difference(*own_kills, *stalled_kills), default=-math.inf)
@@ -121,7 +123,12 @@ def weigh_fall(workload: str, errors: int, past: Past, kill: Kill, known: Sequen
     ``known`` are all kills that chaosd has records of.
     """
     counted = [each for each in known if each.shown.bystanders and each.shown.bystanders.counted]
-    others = [each for each in counted if each.workload not in (kill.workload, workload)]
+    others = [
+        each
+        for each in counted
+        if each.workload not in (kill.workload, workload)
+        and not was_widespread(each.shown, each.workload)
+    ]
     newest = sorted(others, key=lambda each: each.at)[-_COMPARED_KILLS:]
     has_failed_in_most = sum(workload in each.affected for each in newest) > len(newest) / 2
     is_weekly = _may_be_weekly(workload, kill, counted, others)
