@@ -31,6 +31,11 @@ from itertools import filterfalse
 from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.evidence.other_services import (
+    find_other_services,
+    has_failing_services,
+    is_callers_fault,
+)
 from chaosd.evidence.service_figures import in_seconds
 from chaosd.evidence.weakness_table import FALLS_WITH_OTHERS
 from chaosd.evidence.wording.findings import bystanders as words
@@ -41,7 +46,7 @@ from chaosd.ledger import traffic
 from chaosd.ledger.cascades import CascadePlacebos
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Intent, Result
-from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, Shown, Weakness
+from chaosd.ledger.shown import Bystanders, Hurt, Shown, Weakness
 from chaosd.text import as_sentence, several
 
 MAX_KILLS = 10
@@ -119,17 +124,6 @@ def _estimate_chance(falls: Sequence[tuple[Hurt, Bystanders]]) -> float:
     return chance
 
 
-def find_other_services(shown: Shown, workload: str) -> traffic.OtherServices | None:
-    """Return what was counted of other Services, if that judges the eviction of ``workload``."""
-    return shown.traffic.get(workload, traffic.Counted()).others
-
-
-def was_widespread(shown: Shown, workload: str) -> bool:
-    """Whether most other Services had errors in an eviction of ``workload``."""
-    others = find_other_services(shown, workload)
-    return others is not None and others.is_widespread
-
-
 def count_repeats(kill: Kill, earlier: Iterable[Kill]) -> int:
     """Return in how many evictions the same workload failed requests; 0 if that may be chance.
 
@@ -152,16 +146,6 @@ def count_repeats(kill: Kill, earlier: Iterable[Kill]) -> int:
     all_falls = find_falls(series[:MAX_KILLS])
     repeated = (falls for falls in all_falls if falls.is_weakness and falls.workload in fallen)
     return max((len(falls.hurt) for falls in repeated), default=0)
-
-
-def is_callers_fault(shown: Shown, workload: str) -> bool:
-    """Whether an evicted workload has shown that it kept serving, so that its callers should."""
-    # Most Services don't have the same fault.
-    if was_widespread(shown, workload):
-        return False
-    check = shown.checks.get(workload, ServiceCheck())
-    has_page = check.method is Method.PATH and not (check.is_health_check or check.stops_at_proxy)
-    return (has_page and check.served is Served.YES) or workload in shown.witnesses
 
 
 class Series(Struct, frozen=True, gc=False):
@@ -297,11 +281,6 @@ def list_unexplained(shown: Shown) -> tuple[Hurt, ...]:
 def has_hurt_others(shown: Shown) -> bool:
     """Whether another workload fell or hung during a kill, perhaps by chance."""
     return bool(list_unexplained(shown) or shown.hung) or has_failing_services(shown)
-
-
-def has_failing_services(shown: Shown) -> bool:
-    """Whether other Services had errors that keep an eviction from its pass, named or not."""
-    return any(counted.others and counted.others.failing for counted in shown.traffic.values())
 
 
 def _without_errors(bystanders: Bystanders) -> Bystanders:

@@ -9,9 +9,9 @@ open. That happens whenever a record is read. No finding is stored.
 
 from msgspec.structs import replace
 
-from chaosd.evidence.cascades import is_callers_fault
 from chaosd.evidence.checks.base import not_measured
 from chaosd.evidence.fixes import real_traffic as words
+from chaosd.evidence.other_services import is_callers_fault
 from chaosd.evidence.traffic_rule import Level, has_harm, judge_traffic
 from chaosd.evidence.weakness_table import FAILS, FAILS_CALLERS, KEEPS_FAILING
 from chaosd.ledger.shown import CheckCause, Moments, Served, ServiceCheck, Shown, Weakness

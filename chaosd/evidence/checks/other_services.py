@@ -12,10 +12,10 @@ from typing import override
 
 from msgspec.structs import replace
 
-from chaosd.evidence.cascades import find_other_services, is_callers_fault
 from chaosd.evidence.checks.additional import AdditionalCheck, AdditionalResult, Effect
 from chaosd.evidence.checks.base import Check
 from chaosd.evidence.coverage import Basis, Coverage
+from chaosd.evidence.other_services import find_other_services, is_callers_fault
 from chaosd.evidence.weakness_table import FAILS_CALLERS
 from chaosd.ledger.shown import Served
 from chaosd.ledger.traffic import OtherServices

@@ -24,17 +24,12 @@ from msgspec import Struct
 from msgspec.structs import astuple, replace
 
 from chaosd.evidence.assessment import assess, assess_intent
-from chaosd.evidence.cascades import (
-    MAX_KILLS,
-    BystanderEvidence,
-    Series,
-    find_bystander_evidence,
-    has_failing_services,
-)
+from chaosd.evidence.cascades import MAX_KILLS, BystanderEvidence, Series, find_bystander_evidence
 from chaosd.evidence.checks.service import follows_pod
 from chaosd.evidence.coverage import Basis
 from chaosd.evidence.fleet.finding import Finding
 from chaosd.evidence.fleet.later_kills import decides_after, ends_sparing, may_end_sparing
+from chaosd.evidence.other_services import has_failing_services
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.proxy_doubts import ProxyDoubts, method_of_pass, proxy_of
 from chaosd.evidence.selection.dead_ends import DeadEnd, dead_end_of

@@ -16,9 +16,10 @@ from datetime import UTC
 
 from chaosd.actions import facts_of
 from chaosd.evidence.assessment import Assessment, Caveat, has_callers, list_unproven
-from chaosd.evidence.cascades import has_failing_services, has_hurt_others, is_callers_fault
+from chaosd.evidence.cascades import has_hurt_others
 from chaosd.evidence.coverage import OPEN_CONNECTIONS
 from chaosd.evidence.fixes.fix_list import Fix, fixes_after
+from chaosd.evidence.other_services import has_failing_services, is_callers_fault
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.traffic_findings import describe_other_kill, has_unexplained_errors
 from chaosd.evidence.weakness_table import (

@@ -23,7 +23,7 @@ from msgspec.structs import replace
 from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.api_client.resources import ENDPOINT_SLICES
-from chaosd.evidence.cascades import was_widespread
+from chaosd.evidence.other_services import was_widespread
 from chaosd.evidence.traffic_rule import (
     MIN_CONTROL_REQUESTS,
     Level,

@@ -14,7 +14,7 @@ from datetime import timedelta
 
 from msgspec import Struct
 
-from chaosd.evidence.cascades import find_other_services, was_widespread
+from chaosd.evidence.other_services import find_other_services, was_widespread
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Hurt, ServiceCheck
 from chaosd.ledger.traffic import LATE, SourceCounts
