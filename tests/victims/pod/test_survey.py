@@ -153,8 +153,8 @@ def test_a_label_on_the_pods() -> None:
     """Workloads are found by their pods' metadata, and read in one list of each kind."""
     lab = Lab()
     with lab.filled() as cluster:
-        scenarios.deployment(cluster, "shop", "web", 5, pod_opt_in=True)
-        scenarios.stateful_set(cluster, "shop", "db", 2, pod_opt_in=True)
+        scenarios.deployment(cluster, "shop", "web", 5, pod_opt_in=True, labels={"app": "web"})
+        scenarios.stateful_set(cluster, "shop", "db", 2, pod_opt_in=True, labels={"app": "db"})
         scenarios.daemon_set(cluster, "shop", "agent", pod_opt_in=True)
         scenarios.pod(cluster, "shop", "alone", pod_opt_in=True)
     assert survey(lab) == {
