@@ -169,6 +169,8 @@ class ControlPlane:
             "--allow-privileged=true",
             # It would claim the address for a Service that nobody here can reach.
             "--endpoint-reconciler-type=none",
+            # chaosd reads these fields of probes, which are still alpha in 1.37.
+            "--feature-gates=H2CContainerProbe=true,GRPCContainerProbeTLS=true",
             *flags,
         )
 
