@@ -110,7 +110,11 @@ def kill_and_compare(cluster: Cluster, chaosd: Release) -> list[Mismatch]:
     others = errors_of_others(backend)
     assert 100 < others[PROXY.name] <= errors[PROXY]
     assert others.keys() - hurt.keys() == {PROXY.name}
-    assert errors_of_others(sound).keys() <= hurt.keys(), "the proxy failed only after a later kill"
+    # The proxy failed during both evictions. That costs the first its pass, but is no strike.
+    assert errors_of_others(sound).keys() - hurt.keys() == {PROXY.name}
+    (fall,) = (it for it in sound["bystanders"]["hurt"] if it["workload"] == PROXY.key(chaosd.shop))
+    assert "calm" not in fall
+    assert "failsCallers" not in [weakness["code"] for weakness in sound.get("weaknesses", ())]
     return [
         Mismatch(f"requests for {name} failed: {calls.errors}", calls.disturbance)
         for name, calls in hurt.items()
