@@ -110,7 +110,7 @@ def kill_and_compare(cluster: Cluster, chaosd: Release) -> list[Mismatch]:
     others = errors_of_others(backend)
     assert 100 < others[PROXY.name] <= errors[PROXY]
     assert others.keys() - hurt.keys() == {PROXY.name}
-    # The proxy failed during both evictions. That costs the first its pass, but is no strike.
+    # The proxy's errors fall into both evictions, so the first names it, but gets no strike.
     assert errors_of_others(sound).keys() - hurt.keys() == {PROXY.name}
     (fall,) = (it for it in sound["bystanders"]["hurt"] if it["workload"] == PROXY.key(chaosd.shop))
     assert "calm" not in fall
