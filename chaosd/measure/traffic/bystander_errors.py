@@ -33,9 +33,10 @@ from chaosd.evidence.traffic_rule import (
     list_widespread_errors,
 )
 from chaosd.history.records import Kill
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import MAX_HURT, Bystanders, Hurt
-from chaosd.ledger.traffic import BEFORE, OtherServices, SourceCounts
+from chaosd.ledger.traffic import BEFORE, MAX_PORTS, OtherServices, SourceCounts
 from chaosd.measure.aftermath.bystanders import (
     Snapshot,
     Victims,
@@ -54,13 +55,14 @@ from chaosd.measure.traffic.count import (
     steps_between,
     summarize,
 )
-from chaosd.measure.traffic.earlier_kills import time_all_kills
+from chaosd.measure.traffic.earlier_kills import list_failed_callers, time_all_kills
 from chaosd.measure.traffic.namesakes import Namesakes
 from chaosd.measure.traffic.other_kills import is_under_way, seconds_until_next_kill
 from chaosd.measure.traffic.prometheus import (
     STEP,
     InDoubtError,
     RequestCounter,
+    Sharing,
     Store,
     Surveyed,
     Timeline,
@@ -71,6 +73,8 @@ _MIN_ERRORS = 3
 """No rule makes anything of fewer errors."""
 _STRIKE_CALM_SECONDS = 3600
 """After a shorter calm, a Service's errors only withhold the pass, and are no finding."""
+_MAX_CALLER_SERVICES = 5
+"""Of how many of one caller's Services the requests are looked up."""
 
 
 def _survey_others(
@@ -107,7 +111,7 @@ class BystanderCounts(Struct, frozen=True):
 class BystanderCount:
     """Counts the other Services of one kill, in a ``store`` that is at the end of its ``window``.
 
-    ``read_kills`` returns the records of all kills. Methods raise CallFailed.
+    ``read_kills`` returns the records of one workload's kills, or of all. Methods raise CallFailed.
     """
 
     def __init__(
@@ -117,7 +121,7 @@ class BystanderCount:
         window: Window,
         intent: Intent,
         intents: Iterable[Intent],
-        read_kills: Callable[[], Sequence[Kill]],
+        read_kills: Callable[[str | None], Sequence[Kill]],
     ) -> None:
         self._api = api
         self._store = store
@@ -163,9 +167,42 @@ class BystanderCount:
         # Errors of most Services withhold the pass even if each has too few for a fall.
         errors = max([fall.errors for fall in falls], widespread, key=len)
         others = OtherServices(len(errors), sum(errors), bool(widespread), is_strike)
-        has_requests = any(each.after.total >= MIN_CONTROL_REQUESTS for each in services)
-        is_judged = not self._has_allowance and (errors or (has_requests and not missing))
+        is_judged = not self._has_allowance and (
+            errors or (not missing and self._has_requests(services, seconds))
+        )
         return BystanderCounts(bystanders, others if is_judged else None, tuple(missing))
+
+    def _has_requests(self, services: Iterable[Surveyed], seconds: float) -> bool:
+        """Whether errors would have shown: at any Service, and at each caller that last failed."""
+        if not any(service.after.total >= MIN_CONTROL_REQUESTS for service in services):
+            return False
+        kill = Kill.of(self._intent)
+        callers = list_failed_callers(kill, self._read_kills(kill.workload)) if kill else []
+        return not any(self._is_idle(caller, seconds) for caller in callers)
+
+    def _is_idle(self, caller: Hurt, seconds: float) -> bool:
+        """Whether a caller that once had errors now had too few requests to have any."""
+        key = WorkloadKey.parse(caller.workload)
+        snapshot = self._read_pods(key.namespace)
+        pods = snapshot.workloads.get(key)
+        # One that is gone has no users, and must not keep the finding open for ever.
+        if not pods:
+            return key.namespace not in snapshot.namespaces
+        pages = self._api.pages(ENDPOINT_SLICES, key.namespace, ServiceSlice)
+        ports = {
+            part.service: [port.name or "" for port in (part.ports or ())[:MAX_PORTS]]
+            for part in chain.from_iterable(pages)
+            if any(pod.uid in pods for pod in part.all)
+        }
+        requests = sum(
+            service.after.total
+            for name in sorted(ports)[:_MAX_CALLER_SERVICES]
+            for counter in self._namesakes.find_counters(key.namespace, name, ports[name])
+            if counter.sharing is Sharing.NO
+            for service in self._store.survey(counter, seconds)
+        )
+        # A caller that has always had few requests needs no more than failed then.
+        return requests < min(MIN_CONTROL_REQUESTS, caller.errors)
 
     def _find_falls(self, services: Iterable[Surveyed], seconds: float) -> Iterator[Hurt]:
         """Yield the errors that count, by Service. Without a name, the workload is empty."""
@@ -223,7 +260,7 @@ class BystanderCount:
         kill = Kill.of(intent)
         if has_other_kill or has_new_pods or not (workload and kill):
             return Hurt(workload, errors=errors)
-        return weigh_fall(workload, errors, past, kill, self._read_kills())
+        return weigh_fall(workload, errors, past, kill, self._read_kills(None))
 
     def _find_workload(self, service: Surveyed) -> tuple[str, bool]:
         """Return the one bystander behind a Service, or "", and whether it has got new pods."""

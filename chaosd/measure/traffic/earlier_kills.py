@@ -1,9 +1,10 @@
 """Looks up a workload's earlier kills, for the count of its real clients' errors in this one.
 
-They matter in two ways. The errors after a kill are compared with a *baseline*, the traffic before
-it, which must leave out the times of earlier kills. And errors can have other causes, so they fail
-a kill only if the last such kill that could be judged had them too. The functions are pure. The
-counting of real traffic calls them with records from chaosd's ledger and history.
+They matter in three ways. The errors after a kill are compared with a *baseline*, the traffic
+before it, which must leave out the times of earlier kills. Errors can have other causes, so they
+fail a kill only if the last such kill that could be judged had them too. And only the callers that
+failed then can show that a backend is fixed. The functions are pure. The counting of real traffic
+calls them with records from chaosd's ledger and history.
 """
 
 import math
@@ -11,11 +12,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import timedelta
 
 from chaosd.evidence.assessment import assess
+from chaosd.evidence.cascades import list_unexplained
+from chaosd.evidence.other_services import find_other_services
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
 from chaosd.history.revision import has_same_setup
 from chaosd.ledger.ledger import Intent
+from chaosd.ledger.shown import MAX_HURT, Hurt
 from chaosd.ledger.traffic import Counted
 from chaosd.measure.traffic.count import MAX_LOOKBACK_SECONDS
 from chaosd.measure.traffic.other_kills import MAY_HAVE_HIT, is_under_way
@@ -97,6 +101,24 @@ def list_alike(kill: Kill, others: Iterable[Kill], withdrawals: Sequence[int]) -
         if is_expired or is_forgiven or not has_same_setup(earlier.revision, kill.revision):
             return
         yield earlier
+
+
+def list_failed_callers(kill: Kill, others: Iterable[Kill]) -> list[Hurt]:
+    """List the workloads whose errors spoke against this victim, since they were last seen calm.
+
+    Kills with another setup count too, because this one may be the test of a fix.
+    """
+    test = _identify_test(kill)
+    alike = [other for other in others if _identify_test(other) == test and other.at < kill.at]
+    callers: dict[str, Hurt] = {}
+    for earlier in sorted(alike, key=lambda other: other.at, reverse=True):
+        counted = find_other_services(earlier.shown, earlier.workload)
+        if counted and not counted.failing:
+            break
+        if counted and (counted.is_strike or counted.repeats):
+            falls = list_unexplained(earlier.shown)
+            callers |= {fall.workload: fall for fall in falls if fall.errors and fall.calm}
+    return [*callers.values()][:MAX_HURT]
 
 
 def _identify_test(kill: Kill) -> tuple[object, ...]:

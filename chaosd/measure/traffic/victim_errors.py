@@ -362,7 +362,9 @@ class RealTraffic:
         # Only repeated harm fails a kill. The answer is stored, so that this record alone has a
         # result, even after the earlier one has expired.
         kill = _record_with(intent, Shown(traffic={workload: counted}))
-        earlier = kill and find_earlier_harm(kill, self._read_kills(), self._withdrawals_of(kill))
+        earlier = kill and find_earlier_harm(
+            kill, self._read_kills(workload), self._withdrawals_of(kill)
+        )
         if not earlier:
             return counted
         # A suspect is a workload of another namespace that was killed during the errors. It is
@@ -381,15 +383,17 @@ class RealTraffic:
         shown = Shown(traffic={intent.workload: counted}, bystanders=counts.bystanders)
         if not (others and others.failing and (kill := _record_with(intent, shown))):
             return counted
-        alike = list_alike(kill, self._read_kills(), self._withdrawals_of(kill))
+        alike = list_alike(kill, self._read_kills(kill.workload), self._withdrawals_of(kill))
         return replace(counted, others=replace(others, repeats=count_repeats(kill, alike)))
 
-    def _read_kills(self) -> list[Kill]:
-        """Return the records of all kills. That is slow, so it is only done after errors."""
+    def _read_kills(self, workload: str | None = None) -> list[Kill]:
+        """Return the records of at least a workload's kills. To read all is slow."""
         last_read = self._process.store.last
         recent = newest_kills(last_read.ledger) if last_read else {}
+        containing = [workload] if workload else None
         try:
-            return [*KnownKills(recent, self._process.history.kills(lambda _: None), None).all()]
+            stored = self._process.history.read_kills(None, lambda _: None, containing)
+            return [*KnownKills(recent, stored, None).all()]
         except CallFailed:  # the history can't be read, but the ledger has the newest kills
             return [*recent.values()]
 
