@@ -186,8 +186,8 @@ class Census:
     def _add_set(self, pods: PodSet) -> None:
         self.sets.setdefault(pods.key, []).append(pods)
         # The rules read each port once for a set, however many pods it has. Finding a Service has
-        # counted for one of its ports.
-        ports = sum(max(0, len(service.ports) - 1) for service in pods.services)
+        # counted for one of its ports. `Service.ports` would itself read them all.
+        ports = sum(max(0, len(service.spec.ports or ()) - 1) for service in pods.services)
         self.cluster.services.count_matches(pods.key.namespace, ports)
 
     def _selecting(

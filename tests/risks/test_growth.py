@@ -86,6 +86,10 @@ def budgets_by_key(n: int) -> list[Json]:
         ),
         "ports of one container": (lambda n: with_ports(1, n), 300),
         "containers and ports": (lambda n: with_ports(n, 12 * n), 25),
+        "workloads and ports": (
+            lambda n: [*deployments(n), service("all", range(10_000, 10_000 + 4 * n))],
+            100,
+        ),
         "each Service selects all": (all_services, CROWDED),
         "each budget selects all": (all_budgets, CROWDED),
         "each closed budget selects all": (lambda n: all_budgets(n, 0), CROWDED),
