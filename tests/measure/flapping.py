@@ -97,7 +97,8 @@ def judge(services: Mapping[str, Bursts], at: float, victim: str, known: Sequenc
         if has_extra_errors(counts):
             past = judge_past(read(bursts, at, LOOKBACK_SECONDS, MINUTE), counts, own, other_kills)
             if not past.is_scheduled:
-                falls.append(weigh_fall(name, round(counts.after.errors), past, kill, known))
+                fall = Hurt(name, errors=round(counts.after.errors))
+                falls.append(weigh_fall(fall, counts, past, kill, known))
     others = OtherServices(len(falls))
     bystanders = Bystanders(
         1, tuple(falls[:MAX_HURT]), counted=len(services), counted_seconds=round(SECONDS)

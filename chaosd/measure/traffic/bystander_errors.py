@@ -15,7 +15,7 @@ import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import cache
-from itertools import chain
+from itertools import chain, filterfalse
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -33,7 +33,7 @@ from chaosd.evidence.traffic_rule import (
     list_widespread_errors,
 )
 from chaosd.history.records import Kill
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.meta import PARTS, WorkloadKey
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import MAX_HURT, Bystanders, Hurt
 from chaosd.ledger.traffic import BEFORE, MAX_PORTS, OtherServices, SourceCounts
@@ -154,10 +154,10 @@ class BystanderCount:
             widespread += list_widespread_errors((each.before, each.after) for each in surveyed)
             services += surveyed
 
-        falls = sorted(self._find_falls(services, seconds), key=lambda fall: -fall.errors)
+        found = self._find_falls(services, seconds, is_widespread=bool(widespread))
+        falls = sorted(found, key=lambda fall: -fall.errors)
         # Of a workload's Services, the one with the most errors stands for it.
-        named = {fall.workload: fall for fall in reversed(falls) if fall.workload}
-        hurt = with_owners(ClusterClient(self._api), Bystanders(hurt=(*named.values(),))).hurt
+        hurt = {fall.workload: fall for fall in reversed(falls) if fall.workload}.values()
         bystanders = replace(
             with_errors(self._intent.shown.bystanders or Bystanders(), reversed(hurt)),
             counted=len(services),
@@ -180,11 +180,17 @@ class BystanderCount:
         callers = list_failed_callers(kill, self._read_kills(kill.workload)) if kill else []
         return not any(self._is_idle(caller, seconds) for caller in callers)
 
-    def _is_idle(self, caller: Hurt, seconds: float) -> bool:
+    def _is_idle(self, caller: str, seconds: float) -> bool:
         """Whether a caller that once had errors now had too few requests to have any."""
-        key = WorkloadKey.parse(caller.workload)
+        key = WorkloadKey.parse(caller)
         snapshot = self._read_pods(key.namespace)
-        pods = snapshot.workloads.get(key)
+        pods = {
+            uid
+            for owner, uids in snapshot.workloads.items()
+            # An Argo Rollout's pods are listed by ReplicaSet, whose name ends with a hash.
+            if owner == key or (owner.kind in PARTS and owner.name.rpartition("-")[0] == key.name)
+            for uid in uids
+        }
         # One that is gone has no users, and must not keep the finding open for ever.
         if not pods:
             return key.namespace not in snapshot.namespaces
@@ -201,21 +207,24 @@ class BystanderCount:
             if counter.sharing is Sharing.NO
             for service in self._store.survey(counter, seconds)
         )
-        # A caller that has always had few requests needs no more than failed then.
-        return requests < min(MIN_CONTROL_REQUESTS, caller.errors)
+        return requests < MIN_CONTROL_REQUESTS
 
-    def _find_falls(self, services: Iterable[Surveyed], seconds: float) -> Iterator[Hurt]:
+    def _find_falls(
+        self, services: Iterable[Surveyed], seconds: float, *, is_widespread: bool
+    ) -> Iterator[Hurt]:
         """Yield the errors that count, by Service. Without a name, the workload is empty."""
         suspects = [service for service in services if service.after.errors >= _MIN_ERRORS]
         suspects.sort(key=_rank, reverse=True)
-        examine = self._examine_with_allowance if self._has_allowance else self._examine
         lookback = BEFORE if self._has_allowance else MAX_LOOKBACK_SECONDS
         for service in suspects[:MAX_HURT]:
             counter = service.counter
             timeline = self._store.read(counter, lookback + counter.scrape_seconds + STEP, seconds)
-            if fall := examine(
-                service, timeline, summarize(timeline, counter, self._window, seconds)
-            ):
+            counts = summarize(timeline, counter, self._window, seconds)
+            if self._has_allowance:
+                fall = self._examine_with_allowance(service, timeline, counts)
+            else:
+                fall = self._examine(service, counts, is_widespread=is_widespread)
+            if fall:
                 yield fall
         # The rest aren't worth so many queries, but their errors must not go unseen.
         for service in suspects[MAX_HURT:]:
@@ -232,11 +241,12 @@ class BystanderCount:
         has_begun = is_clearly_worse(count_steps(timeline, alone), counts.before.share)
         if level is not Level.HARM or not has_begun:
             return None
-        workload, has_new_pods = self._find_workload(service)
-        errors = round(counts.after.errors)
-        return None if has_new_pods else Hurt(workload, calm=int(BEFORE), errors=errors)
+        fall, has_new_pods = self._name_fall(service, round(counts.after.errors))
+        return None if has_new_pods else replace(fall, calm=int(BEFORE))
 
-    def _examine(self, service: Surveyed, _: Timeline, counts: SourceCounts) -> Hurt | None:
+    def _examine(
+        self, service: Surveyed, counts: SourceCounts, *, is_widespread: bool
+    ) -> Hurt | None:
         """Return a Service's errors in an eviction, unless its noise or schedule explains them."""
         intent, errors = self._intent, round(service.after.errors)
         # Its name came back changed, as one of extreme length does, so nothing clears it.
@@ -244,11 +254,16 @@ class BystanderCount:
             return Hurt("", errors=errors)
         if not has_extra_errors(counts):
             return None
+
+        def is_stall(other: Intent | Kill) -> bool:
+            # If most Services fail in this kill too, those stalls are what it is compared with.
+            is_comparable = is_widespread or other.workload == intent.workload
+            return not is_comparable and was_widespread(other.shown, other.workload)
+
         day = self._store.read(service.counter, LOOKBACK_SECONDS, counts.seconds, MINUTE)
         own = [kill for kill in self._other_kills if kill.workload == intent.workload]
         others = [kill for kill in self._other_kills if kill.workload != intent.workload]
-        stalls = [kill for kill in others if was_widespread(kill.shown, kill.workload)]
-        spans = (time_all_kills(intent, kills) for kills in (own, others, stalls))
+        spans = (time_all_kills(intent, kills) for kills in (own, others, filter(is_stall, others)))
         past = judge_past(day, counts, *spans)
         if past.is_scheduled:
             return None
@@ -256,17 +271,19 @@ class BystanderCount:
         # victim's, so they still withhold its pass.
         failing = counts.failing or (0, counts.seconds)
         has_other_kill = any(is_under_way(other, intent, *failing) for other in self._other_kills)
-        workload, has_new_pods = self._find_workload(service)
+        fall, has_new_pods = self._name_fall(service, errors)
         kill = Kill.of(intent)
-        if has_other_kill or has_new_pods or not (workload and kill):
-            return Hurt(workload, errors=errors)
-        return weigh_fall(workload, errors, past, kill, self._read_kills(None))
+        if has_other_kill or has_new_pods or not (fall.workload and kill):
+            return fall
+        known = [*filterfalse(is_stall, self._read_kills(None))]
+        return weigh_fall(fall, counts, past, kill, known)
 
-    def _find_workload(self, service: Surveyed) -> tuple[str, bool]:
-        """Return the one bystander behind a Service, or "", and whether it has got new pods."""
+    def _name_fall(self, service: Surveyed, errors: int) -> tuple[Hurt, bool]:
+        """Assign errors to the one bystander behind a Service, and say if it has got new pods."""
+        unnamed = Hurt("", errors=errors)
         identity = self._namesakes.identify(service)
         if identity is None:
-            return "", False
+            return unnamed, False
         namespace, name = identity
         label = f"{SERVICE_NAME_LABEL}={name}"
         pages = self._api.pages(ENDPOINT_SLICES, namespace, ServiceSlice, labels=label)
@@ -275,9 +292,12 @@ class BystanderCount:
         behind = [(key, pods) for key, pods in workloads.items() if not uids.isdisjoint(pods)]
         victims = Victims.around(self._intent, self._other_kills)
         if len(behind) != 1 or victims.has_workload(*behind[0]):
-            return "", False
+            return unnamed, False
         key, pods = behind[0]
-        return str(key), has_rolled_out(pods, self._intent.reserved_at)
+        # Earlier kills have it under its owner's name, and it is about to be compared with them.
+        falls = Bystanders(hurt=(Hurt(str(key), errors=errors),))
+        (fall,) = with_owners(ClusterClient(self._api), falls).hurt
+        return fall, has_rolled_out(pods, self._intent.reserved_at)
 
 
 def _rank(service: Surveyed) -> float:

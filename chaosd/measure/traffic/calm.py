@@ -13,8 +13,10 @@ from collections.abc import Sequence
 from datetime import timedelta
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from chaosd.evidence.other_services import find_other_services, was_widespread
+from chaosd.evidence.other_services import find_other_services
+from chaosd.evidence.traffic_rule import MIN_CONTROL_REQUESTS
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Hurt, ServiceCheck
 from chaosd.ledger.traffic import LATE, SourceCounts
@@ -32,7 +34,7 @@ _SIGMAS = 5
 _MIN_HOURS = 3
 """A burst at the same minute of so many hours in a row shows a schedule."""
 _MAX_COINCIDENCE = 1 / 100
-"""One at the same time yesterday shows a schedule if it is at most this likely to be chance."""
+"""Those, or one at the same time yesterday, must be at most this likely to be chance."""
 _COMPARED_KILLS = 10
 """With how many of the newest kills of other victims a Service's errors are compared."""
 _WEEK, _SAME_TIME = timedelta(weeks=1), timedelta(minutes=5)
@@ -73,10 +75,14 @@ def judge_past(
     hours = [minutes for minutes in same_times if minutes and minutes <= free]
     alike = _find_bursts(day, served, counts, _ALIKE_SHARE)
     is_hourly = sum(bool(minutes & alike) for minutes in hours[:_MIN_HOURS]) == _MIN_HOURS
-    # A Service that also has such errors at other times may have had yesterday's by chance.
+    is_daily = yesterday in hours and bool(yesterday & alike)
+    # A Service that also has such errors at other times may have had those by chance. So may one
+    # with a single outage of some hours.
     strays = (alike & free).difference(*same_times)
-    is_rare = len(strays) * len(yesterday) <= len(free) * _MAX_COINCIDENCE
-    if is_hourly or (yesterday in hours and yesterday & alike and is_rare):
+    chance = len(strays) * max(map(len, same_times)) / max(1, len(free))
+    if (is_hourly and chance**_MIN_HOURS <= _MAX_COINCIDENCE) or (
+        is_daily and chance <= _MAX_COINCIDENCE
+    ):
         return Past(is_scheduled=True)
 
     bursts = _find_bursts(day, served, counts, _BURST_SHARE)
@@ -117,37 +123,40 @@ def _minutes_of(began: float, ended: float) -> set[int]:
     return set(range(first, math.ceil(ended / MINUTE) + 2))
 
 
-def weigh_fall(workload: str, errors: int, past: Past, kill: Kill, known: Sequence[Kill]) -> Hurt:
-    """Record a workload's errors in an eviction, with what speaks against chance.
+def weigh_fall(
+    fall: Hurt, counts: SourceCounts, past: Past, kill: Kill, known: Sequence[Kill]
+) -> Hurt:
+    """Add to a workload's errors in an eviction what speaks against chance.
 
-    ``known`` are all kills that chaosd has records of.
+    ``known`` are the kills that chaosd has records of, without the stalls of :func:`judge_past`.
     """
+    # A quiet Service's calm evictions prove nothing, so its errors would never be outweighed.
+    if counts.after.total < MIN_CONTROL_REQUESTS:
+        return fall
+    workload = fall.workload
     counted = [each for each in known if each.shown.bystanders and each.shown.bystanders.counted]
-    others = [
-        each
-        for each in counted
-        if each.workload not in (kill.workload, workload)
-        and not was_widespread(each.shown, each.workload)
-    ]
+    others = [each for each in counted if each.workload not in (kill.workload, workload)]
     newest = sorted(others, key=lambda each: each.at)[-_COMPARED_KILLS:]
     has_failed_in_most = sum(workload in each.affected for each in newest) > len(newest) / 2
-    is_weekly = _may_be_weekly(workload, kill, counted, others)
+    failing_until = counts.failing[1] if counts.failing else counts.seconds
+    is_weekly = _may_be_weekly(workload, failing_until, kill, counted, others)
     has_own_failures = kill.shown.checks.get(kill.workload, ServiceCheck()).failed > 0
     if (has_failed_in_most or is_weekly) and not has_own_failures:
-        return Hurt(workload, errors=errors)
+        return fall
     is_specific = past.calm_seconds > 0 and (
         has_own_failures or bool(newest and past.has_yesterday)
     )
-    return Hurt(workload, calm=past.calm_seconds, errors=errors, is_specific=is_specific)
+    return replace(fall, calm=past.calm_seconds, is_specific=is_specific)
 
 
 def _may_be_weekly(
-    workload: str, kill: Kill, counted: Sequence[Kill], others: Sequence[Kill]
+    workload: str, seconds: float, kill: Kill, counted: Sequence[Kill], others: Sequence[Kill]
 ) -> bool:
     """Whether a workload's errors may be those of a weekly job, which one day doesn't show.
 
     They may if it had some at that time in an earlier week. But such a job would also have shown
-    in the kills of ``others`` at that time, so most of those since then can rule it out.
+    in the kills of ``others`` at that time, so most of those since then can rule it out. The
+    errors lasted until so many ``seconds`` after this kill.
     """
 
     def is_weeks_ago(earlier: Kill, tolerance: timedelta) -> bool:
@@ -159,12 +168,13 @@ def _may_be_weekly(
         return False
     since = min(falls)
     controls = [each for each in others if each.at >= since and is_weeks_ago(each, _SAME_START)]
-    return sum(_shows_calm(each, workload) for each in controls) <= len(controls) / 2
+    return sum(_shows_calm(each, workload, seconds) for each in controls) <= len(controls) / 2
 
 
-def _shows_calm(kill: Kill, workload: str) -> bool:
-    """Whether a kill would have recorded any errors of another workload by name, and has none."""
+def _shows_calm(kill: Kill, workload: str, seconds: float) -> bool:
+    """Whether a kill would have named a workload that failed within ``seconds``, but didn't."""
     others, bystanders = find_other_services(kill.shown, kill.workload), kill.shown.bystanders
     if others is None or bystanders is None or workload in kill.affected:
         return False
-    return others.failing <= sum(bool(hurt.errors) for hurt in bystanders.hurt)
+    has_all_names = others.failing <= sum(bool(hurt.errors) for hurt in bystanders.hurt)
+    return has_all_names and bystanders.counted_seconds >= seconds

@@ -19,7 +19,7 @@ from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
 from chaosd.history.revision import has_same_setup
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import MAX_HURT, Hurt
+from chaosd.ledger.shown import MAX_HURT
 from chaosd.ledger.traffic import Counted
 from chaosd.measure.traffic.count import MAX_LOOKBACK_SECONDS
 from chaosd.measure.traffic.other_kills import MAY_HAVE_HIT, is_under_way
@@ -103,22 +103,22 @@ def list_alike(kill: Kill, others: Iterable[Kill], withdrawals: Sequence[int]) -
         yield earlier
 
 
-def list_failed_callers(kill: Kill, others: Iterable[Kill]) -> list[Hurt]:
+def list_failed_callers(kill: Kill, others: Iterable[Kill]) -> list[str]:
     """List the workloads whose errors spoke against this victim, since they were last seen calm.
 
     Kills with another setup count too, because this one may be the test of a fix.
     """
     test = _identify_test(kill)
     alike = [other for other in others if _identify_test(other) == test and other.at < kill.at]
-    callers: dict[str, Hurt] = {}
+    callers: list[str] = []
     for earlier in sorted(alike, key=lambda other: other.at, reverse=True):
         counted = find_other_services(earlier.shown, earlier.workload)
         if counted and not counted.failing:
             break
         if counted and (counted.is_strike or counted.repeats):
             falls = list_unexplained(earlier.shown)
-            callers |= {fall.workload: fall for fall in falls if fall.errors and fall.calm}
-    return [*callers.values()][:MAX_HURT]
+            callers += (fall.workload for fall in falls if fall.errors and fall.calm)
+    return [*dict.fromkeys(callers)][:MAX_HURT]
 
 
 def _identify_test(kill: Kill) -> tuple[object, ...]:

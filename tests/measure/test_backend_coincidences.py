@@ -1,0 +1,127 @@
+"""Errors that only look like a schedule excuse no backend, and those of chance blame none."""
+
+import time
+from collections.abc import Iterator
+
+import pytest
+
+from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.traffic_findings import with_traffic_findings
+from chaosd.evidence.weakness_table import FAILS_CALLERS
+from chaosd.ledger.shown import Bystanders, Hurt, Shown
+from chaosd.ledger.traffic import AFTER, Counted, OtherServices
+from tests.measure.test_backend_errors import (
+    CALM,
+    CART,
+    DAY,
+    EARLIER,
+    FIRST,
+    HEALTH,
+    HOUR,
+    MAIL,
+    STOCK,
+    Eviction,
+)
+from tests.tools.monitoring.prometheus import Prometheus
+
+pytestmark = pytest.mark.slow
+
+OTHER_KILLS = (-13_000, -11_000, -9_500, -6_000, -4_500, -2_900)
+IN_OWN_KILLS = [(at + 5, 20) for at in (FIRST, EARLIER, 0)]
+IN_ALL_KILLS = [(at + 5, 6) for at in (FIRST, EARLIER, *OTHER_KILLS, 0)]
+STORIES = {
+    "outage": (8, {"shop-cart": [(-3 * HOUR - 600, 2 * HOUR + 1200), (5, 6)]}),
+    "always stalls": (8, dict.fromkeys(("shop-cart", *CALM), IN_ALL_KILLS)),
+    "again": (8, {"shop-cart": IN_OWN_KILLS}),
+    "quiet": (0.3, {"shop-cart": IN_OWN_KILLS}),
+    "idle caller": (8, {}),
+}
+"""The requests a second, and from when and for how many seconds each Service fails them all."""
+
+
+def scrapes(killed: float) -> Iterator[str]:
+    times = [*range(-DAY - 600, -2400, 60), *range(-2400, 2400, 15)]
+    for story, (rate, services) in STORIES.items():
+        yield from (f'up{{story="{story}"}} 1 {killed + at:.0f}' for at in times)
+        for name, spans in (CALM | services).items():
+            labels = f'story="{story}",service="{name}-80@kubernetes"'
+            for at in times if spans else times[-400:]:
+                errors = int(sum(rate * min(length, max(0, at - start)) for start, length in spans))
+                for code, total in ((200, int(rate * (at - times[0])) - errors), (502, errors)):
+                    if total:
+                        series = f'traefik_service_requests_total{{code="{code}",{labels}}}'
+                        yield f"{series} {total} {killed + at:.0f}"
+
+
+@pytest.fixture(scope="module")
+def killed() -> float:
+    return time.time() - AFTER - 30
+
+
+@pytest.fixture(scope="module")
+def url(tmp_path_factory: pytest.TempPathFactory, killed: float) -> Iterator[str]:
+    folder = tmp_path_factory.mktemp("coincidences")
+    (folder / "samples").write_text("\n".join([*scrapes(killed), "# EOF\n"]))
+    with Prometheus(folder, folder / "samples") as prometheus:
+        yield prometheus.url
+
+
+def test_one_outage_earlier_today_is_no_hourly_job(url, killed):
+    assert assess_intent(Eviction(url, killed, "outage").count()).outcome == "recovered"
+
+
+def test_a_gateway_that_stalls_in_every_victims_kill_blames_none(url, killed):
+    eviction = Eviction(url, killed, "always stalls", HEALTH)
+    eviction.add_strikes(is_widespread=True)
+    eviction.add_other_victim(-20 * HOUR)  # calm, because the stalls began later
+    names = (CART, *(f"shop/Deployment/{name[5:]}" for name in CALM))
+    stalled = Shown(
+        bystanders=Bystanders(6, tuple(Hurt(name, errors=48) for name in names), counted=6),
+        traffic={MAIL: Counted(others=OtherServices(6, 288, is_widespread=True))},
+    )
+    for at in OTHER_KILLS:
+        eviction.add(at, stalled, MAIL)
+    assert assess_intent(eviction.count()).outcome == "recovered"
+
+
+@pytest.mark.parametrize(("story", "outcome"), [("again", "failed"), ("quiet", "recovered")])
+def test_a_caller_too_quiet_to_clear_its_backend_cant_blame_it(url, killed, story, outcome):
+    eviction = Eviction(url, killed, story, HEALTH)
+    eviction.add_strikes()
+    eviction.add_other_victim()
+    assert assess_intent(eviction.count()).outcome == outcome
+
+
+def with_rollout_as_caller(url: str, killed: float, story: str) -> Eviction:
+    """An eviction in which ``cart`` is an Argo Rollout, which failed in the two before."""
+    eviction = Eviction(url, killed, story, HEALTH)
+    cluster, run_queries = eviction.shop.scene.cluster, eviction.shop.run_queries
+
+    # Only just before the count, or the sandbox's controller would take the pods back.
+    def hand_over_and_count() -> None:
+        for pod in cluster.all("pods", "shop"):
+            if pod["metadata"]["name"].startswith("cart"):
+                labels = pod["metadata"]["labels"]
+                labels["rollouts-pod-template-hash"] = labels.pop("pod-template-hash")
+        for part in cluster.all("replicasets.apps", "shop"):
+            if part["metadata"]["name"].startswith("cart"):
+                (owner,) = part["metadata"]["ownerReferences"]
+                owner.update(kind="Rollout", apiVersion="argoproj.io/v1alpha1")
+        run_queries()
+
+    eviction.shop.run_queries = hand_over_and_count
+    eviction.add_strikes("shop/Rollout/cart")
+    return eviction
+
+
+@pytest.mark.parametrize(("fails_in_any", "outcome"), [(False, "failed"), (True, "recovered")])
+def test_a_rollout_that_fails_in_any_kill_blames_nobody(url, killed, fails_in_any, outcome):
+    eviction = with_rollout_as_caller(url, killed, "again")
+    eviction.add_other_victim(-1500, *[Hurt("shop/Rollout/cart", errors=48)] * fails_in_any)
+    assert assess_intent(eviction.count()).outcome == outcome
+
+
+def test_an_idle_rollout_clears_no_backend(url, killed):
+    shown = with_rollout_as_caller(url, killed, "idle caller").count().shown
+    assert shown.bystanders.counted == len(CALM)
+    assert FAILS_CALLERS not in with_traffic_findings(shown, STOCK).passed
