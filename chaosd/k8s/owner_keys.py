@@ -122,7 +122,8 @@ TABLE: Mapping[str, Row] = {
         (Place.ANNOTATION,),
         "true",
         "Allows the [abrupt kill](databases.md#consent) of a workload that keeps data, if it has no"
-        " witness or replicates asynchronously.",
+        " witness or replicates asynchronously. For a StatefulSet that keeps data without a claim,"
+        " it also allows evictions and drains.",
         is_exact=True,
     ),
     CUT: Row(
