@@ -260,7 +260,9 @@ def _was_checked(
     if namespace and not known.about.startswith(f"{namespace}/"):
         return False
     if scan.files is None:
-        return not known.place and not scan.coverage.unread_essentials
+        # A custom resource that is malformed or forbidden counts as a skipped kind.
+        is_skipped = any(f"/{kind}/" in known.about for kind in scan.coverage.skipped_kinds)
+        return not (known.place or is_skipped or scan.coverage.unread_essentials)
     file = existing_file(known)
     return file in scan.files if file else bool(known.place) and not scan.unread
 

@@ -73,3 +73,16 @@ def test_the_proof_of_a_risk_does_not_outlive_the_setup(shop, ask):
     assert "evict" in proof()
     add_hook(shop.cluster)
     assert proof() == "not tested since it changed"
+
+
+def test_the_finding_of_a_rollout_that_cant_be_read_is_not_fixed(shop, ask):
+    """The scan needs Argo's v1alpha1, which the sandbox lacks, so this borrows a finding."""
+    for name in shop.pods("pay-1"):
+        with shop.cluster.edit("pods", "shop", name) as pod:
+            pod["metadata"]["labels"]["rollouts-pod-template-hash"] = "1"
+    earlier = shop.say("risks", "-o", "json").json
+    earlier["findings"].append({**earlier["findings"][0], "about": PAY})
+    baseline = shop.folder / "baseline.json"
+    baseline.write_bytes(msgspec.json.encode(earlier))
+    compared = shop.say("risks", "--baseline", str(baseline), "-o", "json").json["baseline"]
+    assert (len(compared["fixed"]), len(compared["notChecked"])) == (0, 1)
