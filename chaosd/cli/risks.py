@@ -2,7 +2,7 @@
 
 import os
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from math import inf
@@ -100,6 +100,8 @@ class _Scan(NamedTuple):
     environments: int = 1
     files: frozenset[str] | None = None
     """The absolute paths of the files that were judged; None for a cluster."""
+    unread_workloads: Collection[str] = ()
+    """Those that have pods in the cluster, but were malformed or forbidden."""
 
     @property
     def is_empty(self) -> bool:
@@ -181,7 +183,8 @@ def _scan_cluster(
     scans.require_read(reader, "deployments")  # without them, there is nothing worth printing
     coverage = reader.coverage()  # before the evidence, whose gaps skip no rule
     findings = _add_evidence(findings, session, reader)
-    return _Scan(source, reader.now(), counts, findings, coverage, reader.cluster.unread)
+    scan = _Scan(source, reader.now(), counts, findings, coverage, reader.cluster.unread)
+    return scan._replace(unread_workloads=reader.unread_workloads)
 
 
 def _add_evidence(findings: list[Finding], session: Session, reader: Reader) -> list[Finding]:
@@ -260,9 +263,8 @@ def _was_checked(
     if namespace and not known.about.startswith(f"{namespace}/"):
         return False
     if scan.files is None:
-        # A custom resource that is malformed or forbidden counts as a skipped kind.
-        is_skipped = any(f"/{kind}/" in known.about for kind in scan.coverage.skipped_kinds)
-        return not (known.place or is_skipped or scan.coverage.unread_essentials)
+        is_unread = known.about in scan.unread_workloads or scan.coverage.unread_essentials
+        return not (known.place or is_unread)
     file = existing_file(known)
     return file in scan.files if file else bool(known.place) and not scan.unread
 

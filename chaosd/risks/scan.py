@@ -88,6 +88,8 @@ def scan_cluster(reader: Reader, servers: Mapping[str, Sequence[str]]) -> Iterat
 def _judge_namespace(reader: Reader, census: Census, now: datetime) -> Iterator[Finding]:
     reader.judged_workloads += len(census.cluster.workloads)
     reader.skipped_kinds.update(key.kind for key in census.other_owners)
+    known_kinds = {resource.kind for resource in (*_WORKLOADS, *_RARE_WORKLOADS)}
+    reader.unread_workloads |= {str(key) for key in census.other_owners if key.kind in known_kinds}
     return judge_workloads(census, now)
 
 
@@ -176,6 +178,7 @@ class Reader:
         self.cluster = Cluster(live=True, owner_label=owner_label)
         self.judged_workloads = 0
         self.skipped_kinds = Counter[str]()
+        self.unread_workloads: set[str] = set()
 
     def now(self) -> datetime:
         """The time of the API server, once it has answered."""

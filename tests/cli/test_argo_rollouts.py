@@ -81,8 +81,10 @@ def test_the_finding_of_a_rollout_that_cant_be_read_is_not_fixed(shop, ask):
         with shop.cluster.edit("pods", "shop", name) as pod:
             pod["metadata"]["labels"]["rollouts-pod-template-hash"] = "1"
     earlier = shop.say("risks", "-o", "json").json
-    earlier["findings"].append({**earlier["findings"][0], "about": PAY})
+    earlier["findings"] += [
+        {**earlier["findings"][0], "about": about} for about in (PAY, "shop/Rollout/deleted")
+    ]
     baseline = shop.folder / "baseline.json"
     baseline.write_bytes(msgspec.json.encode(earlier))
     compared = shop.say("risks", "--baseline", str(baseline), "-o", "json").json["baseline"]
-    assert (len(compared["fixed"]), len(compared["notChecked"])) == (0, 1)
+    assert (len(compared["fixed"]), len(compared["notChecked"])) == (1, 1)
