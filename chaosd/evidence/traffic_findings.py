@@ -38,6 +38,8 @@ def _with_callers_finding(shown: Shown, workload: str, counted: Counted) -> Show
     others, check = counted.others, shown.checks.get(workload, ServiceCheck())
     if others is None:
         return shown
+    if others.has_idle_caller:
+        return replace(shown, unknown=shown.unknown | {FAILS_CALLERS: words.IDLE_CALLER})
     if not others.failing:
         calm = "the users of other Services got no more errors than before"
         return replace(shown, passed=shown.passed | {FAILS_CALLERS: calm})

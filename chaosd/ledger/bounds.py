@@ -220,6 +220,8 @@ def bound_shown(shown: Shown, own: str, most: int = MAX_TEXT_BYTES) -> Shown:
                 counted,
                 sources=counted.sources[:MAX_SOURCES],
                 suspects=counted.suspects[:MAX_SUSPECTS],
+                others=counted.others
+                and replace(counted.others, callers=counted.others.callers[:MAX_SUSPECTS]),
             )
             for workload, counted in _by_valid_key(shown.traffic, own).items()
         },

@@ -135,6 +135,10 @@ class OtherServices(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether one of them had long been calm, and nothing but this kill explains its errors."""
     repeats: int = 0
     """In how many such kills one of them failed, this one included; 0 if that may be chance."""
+    callers: tuple[str, ...] = ()
+    """The hashes of the Services whose errors point at the victim."""
+    has_idle_caller: bool = False
+    """Whether one of the ``callers`` of an unfixed failure had too few requests to show a fix."""
 
 
 class Counted(Struct, frozen=True, rename="camel", omit_defaults=True):

@@ -6,8 +6,6 @@ from collections.abc import Iterator
 import pytest
 
 from chaosd.evidence.assessment import assess_intent
-from chaosd.evidence.traffic_findings import with_traffic_findings
-from chaosd.evidence.weakness_table import FAILS_CALLERS
 from chaosd.ledger.shown import Bystanders, Hurt, Shown
 from chaosd.ledger.traffic import AFTER, Counted, OtherServices
 from tests.measure.test_backend_errors import (
@@ -19,7 +17,6 @@ from tests.measure.test_backend_errors import (
     HEALTH,
     HOUR,
     MAIL,
-    STOCK,
     Eviction,
 )
 from tests.tools.monitoring.prometheus import Prometheus
@@ -34,7 +31,8 @@ STORIES = {
     "always stalls": (8, dict.fromkeys(("shop-cart", *CALM), IN_ALL_KILLS)),
     "again": (8, {"shop-cart": IN_OWN_KILLS}),
     "quiet": (0.3, {"shop-cart": IN_OWN_KILLS}),
-    "idle caller": (8, {}),
+    "calm": (8, {"shop-cart": []}),
+    "idle caller": (8, {"shop-cart-admin": []}),
 }
 """The requests a second, and from when and for how many seconds each Service fails them all."""
 
@@ -119,9 +117,3 @@ def test_a_rollout_that_fails_in_any_kill_blames_nobody(url, killed, fails_in_an
     eviction = with_rollout_as_caller(url, killed, "again")
     eviction.add_other_victim(-1500, *[Hurt("shop/Rollout/cart", errors=48)] * fails_in_any)
     assert assess_intent(eviction.count()).outcome == outcome
-
-
-def test_an_idle_rollout_clears_no_backend(url, killed):
-    shown = with_rollout_as_caller(url, killed, "idle caller").count().shown
-    assert shown.bystanders.counted == len(CALM)
-    assert FAILS_CALLERS not in with_traffic_findings(shown, STOCK).passed

@@ -56,7 +56,6 @@ STORIES: dict[str, dict[str, tuple[int, ...]]] = {
     "flapped yesterday": {"shop-cart": (*range(-DAY, -2000, 4700), 0)},
     "a little everywhere": dict.fromkeys(("shop-cart", *CALM), (0,)),
     "idle": {"shop-cart": ()},
-    "idle caller": {"shop-cart": ()},
     "hourly": {"shop-cart": tuple(range(-10 * HOUR, 1, HOUR))},
     "after another": {"shop-cart": (-200, 0)},
     "stalls": dict.fromkeys(("shop-cart", "shop-web", *CALM), (FIRST, EARLIER, 0)),
@@ -77,8 +76,7 @@ def scrapes(killed: float) -> Iterator[str]:
             for at in times if bursts else times[-400:]:
                 errors = sum(8 * min(6, max(0, at - start - 5)) for start in bursts)
                 errors = min(2, errors) if story == "a little everywhere" else errors
-                is_idle = story == "idle" or (story, name) == ("idle caller", "shop-cart")
-                requests = 1 if is_idle else 8 * (at - times[0])
+                requests = 1 if story == "idle" else 8 * (at - times[0])
                 for code, total in ((200, requests - errors), (502, errors)):
                     if total:
                         series = f'traefik_service_requests_total{{code="{code}",{labels}}}'
@@ -122,14 +120,16 @@ class Eviction:
         self.shop.count_all()
         return self.intent
 
-    def add(self, seconds: float, shown: Shown, workload: str | None = None) -> None:
+    def add(
+        self, seconds: float, shown: Shown, workload: str | None = None, **changes: Any
+    ) -> None:
         """Record another kill, so many ``seconds`` after this one."""
         intent = self.intent
         at = intent.reserved_at + timedelta(seconds=seconds)
         times: dict[str, Any] = dict.fromkeys(
             ("reserved_at", "settled_at", "verdict_at", "recovered_at", "closed_at"), at
         )
-        other = replace(intent, id=f"{seconds}", shown=shown, **times)
+        other = replace(intent, id=f"{seconds}", shown=shown, **times, **changes)
         if workload:
             other = replace(other, workload=workload, uids={}, workloads=())
         self.context.change(lambda old: replace(old, outcomes={**old.outcomes, other.id: other}))
@@ -205,31 +205,6 @@ def test_only_a_gateway_with_requests_shows_that_callers_no_longer_fail(url, kil
     shown = with_traffic_findings(intent.shown, STOCK)
     assert (FAILS_CALLERS in shown.passed) is (story == "calm")
     assert assess_intent(intent).outcome == "survived"
-
-
-@pytest.mark.parametrize(
-    ("story", "accused", "is_cleared"),
-    [
-        ("calm", CART, True),
-        ("idle caller", CART, False),
-        ("idle caller", "shop/Deployment/calm0", True),
-        ("idle caller", "shop/Deployment/deleted", True),
-    ],
-)
-def test_a_caller_that_failed_clears_its_backend_only_with_requests(
-    url, killed, story, accused, is_cleared
-):
-    eviction = Eviction(url, killed, story, HEALTH)
-    eviction.add_strikes(accused)
-    shown = with_traffic_findings(eviction.count().shown, STOCK)
-    assert (FAILS_CALLERS in shown.passed) is is_cleared
-
-
-def test_a_caller_that_has_since_been_calm_may_be_idle(url, killed):
-    eviction = Eviction(url, killed, "idle caller", HEALTH)
-    eviction.add_strikes()
-    eviction.add(-3000, Shown(traffic={STOCK: Counted(others=OtherServices())}))
-    assert FAILS_CALLERS in with_traffic_findings(eviction.count().shown, STOCK).passed
 
 
 def test_the_first_strike_says_whose_users_failed_and_what_to_try(url, killed):

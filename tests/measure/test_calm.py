@@ -1,11 +1,11 @@
-"""Errors at the same time of each week blame a victim only if other kills rule out a weekly job."""
+"""A job on a schedule blames no victim, and only a real schedule excuses one."""
 
 import pytest
 
 from chaosd.history.records import Kill
 from chaosd.measure.traffic.count import Window
 from tests.measure import flapping
-from tests.measure.flapping import COUNTER, DAY, judge
+from tests.measure.flapping import COUNTER, DAY, HOUR, judge
 
 WEEK = 7 * DAY
 VICTIMS = {"s": "shop/Deployment/stock", "m": "shop/Deployment/mail"}
@@ -42,3 +42,24 @@ def test_a_kill_that_was_counted_too_briefly_rules_out_no_job(monkeypatch):
         known.append(judge({"shop/Deployment/cart": bursts}, week * WEEK, victim, known))
     others = known[-1].shown.traffic[VICTIMS["s"]].others
     assert (others.failing, others.repeats) == (1, 0)
+
+
+def has_unexcused_errors(bursts, known=()):
+    kill = judge({"shop/Deployment/cart": sorted(bursts)}, 0, VICTIMS["s"], known)
+    return bool(kill.shown.traffic[VICTIMS["s"]].others.failing)
+
+
+@pytest.mark.parametrize(("period", "minutes"), [(60, 1), (60, 10), (30, 3), (15, 2)])
+def test_a_job_at_that_minute_of_every_hour_excuses_the_errors(period, minutes):
+    starts = range(-25 * HOUR, 1, period * 60)
+    assert not has_unexcused_errors(
+        [(at + 10 + 60 * n, 48) for at in starts for n in range(minutes)]
+    )
+
+
+@pytest.mark.parametrize("minutes", [(), range(10, 60, 10), range(6, 57, 5)])
+def test_one_outage_is_no_hourly_job_even_with_other_kills_in_it(minutes):
+    outage = [(at, 40) for at in range(-3 * HOUR + 60, -HOUR + 120, 10)]
+    times = (60 * minute - hours * HOUR for hours in (3, 2) for minute in minutes)
+    known = [judge({}, at, VICTIMS["m"], []) for at in times]
+    assert has_unexcused_errors([*outage, (10, 48)], known)

@@ -42,6 +42,10 @@ FIX_EITHER_SIDE = (
     " that path keeps answering, fix the caller."
 )
 NO_COUNTS = "it hasn't received Prometheus' counts for a kill"
+IDLE_CALLER = (
+    "a Service whose users got errors before had too few requests to show a fix. Test again when it"
+    " is busy, or run `chaosd forgive` if it is gone"
+)
 _MAX_NAMES = 2
 _DOUBTS = {
     Doubt.UNREAD: "{why}",

@@ -33,10 +33,9 @@ from chaosd.evidence.traffic_rule import (
     list_widespread_errors,
 )
 from chaosd.history.records import Kill
-from chaosd.k8s.meta import PARTS, WorkloadKey
-from chaosd.ledger.ledger import Intent
+from chaosd.ledger.ledger import Intent, workload_hash
 from chaosd.ledger.shown import MAX_HURT, Bystanders, Hurt
-from chaosd.ledger.traffic import BEFORE, MAX_PORTS, OtherServices, SourceCounts
+from chaosd.ledger.traffic import BEFORE, OtherServices, SourceCounts
 from chaosd.measure.aftermath.bystanders import (
     Snapshot,
     Victims,
@@ -55,14 +54,13 @@ from chaosd.measure.traffic.count import (
     steps_between,
     summarize,
 )
-from chaosd.measure.traffic.earlier_kills import list_failed_callers, time_all_kills
+from chaosd.measure.traffic.earlier_kills import time_all_kills
 from chaosd.measure.traffic.namesakes import Namesakes
 from chaosd.measure.traffic.other_kills import is_under_way, seconds_until_next_kill
 from chaosd.measure.traffic.prometheus import (
     STEP,
     InDoubtError,
     RequestCounter,
-    Sharing,
     Store,
     Surveyed,
     Timeline,
@@ -73,8 +71,6 @@ _MIN_ERRORS = 3
 """No rule makes anything of fewer errors."""
 _STRIKE_CALM_SECONDS = 3600
 """After a shorter calm, a Service's errors only withhold the pass, and are no finding."""
-_MAX_CALLER_SERVICES = 5
-"""Of how many of one caller's Services the requests are looked up."""
 
 
 def _survey_others(
@@ -106,12 +102,14 @@ class BystanderCounts(Struct, frozen=True):
     """None if they don't judge the kill, or show no errors but are idle or incomplete."""
     missing: tuple[SourceCounts, ...]
     """The sources that may have counted more errors, each with the reason."""
+    busy: frozenset[str]
+    """The hashes of the Services with enough requests for errors to show."""
 
 
 class BystanderCount:
     """Counts the other Services of one kill, in a ``store`` that is at the end of its ``window``.
 
-    ``read_kills`` returns the records of one workload's kills, or of all. Methods raise CallFailed.
+    ``read_kills`` returns the records of all kills. Methods raise CallFailed.
     """
 
     def __init__(
@@ -121,7 +119,7 @@ class BystanderCount:
         window: Window,
         intent: Intent,
         intents: Iterable[Intent],
-        read_kills: Callable[[str | None], Sequence[Kill]],
+        read_kills: Callable[[], Sequence[Kill]],
     ) -> None:
         self._api = api
         self._store = store
@@ -154,8 +152,8 @@ class BystanderCount:
             widespread += list_widespread_errors((each.before, each.after) for each in surveyed)
             services += surveyed
 
-        found = self._find_falls(services, seconds, is_widespread=bool(widespread))
-        falls = sorted(found, key=lambda fall: -fall.errors)
+        found = [*self._find_falls(services, seconds, is_widespread=bool(widespread))]
+        falls = sorted((fall for _, fall in found), key=lambda fall: -fall.errors)
         # Of a workload's Services, the one with the most errors stands for it.
         hurt = {fall.workload: fall for fall in reversed(falls) if fall.workload}.values()
         bystanders = replace(
@@ -166,52 +164,17 @@ class BystanderCount:
         is_strike = not widespread and any(fall.calm >= _STRIKE_CALM_SECONDS for fall in hurt)
         # Errors of most Services withhold the pass even if each has too few for a fall.
         errors = max([fall.errors for fall in falls], widespread, key=len)
-        others = OtherServices(len(errors), sum(errors), bool(widespread), is_strike)
-        is_judged = not self._has_allowance and (
-            errors or (not missing and self._has_requests(services, seconds))
+        callers = tuple(_hash_of(service) for service, fall in found if fall.is_specific)
+        others = OtherServices(
+            len(errors), sum(errors), bool(widespread), is_strike, callers=callers
         )
-        return BystanderCounts(bystanders, others if is_judged else None, tuple(missing))
-
-    def _has_requests(self, services: Iterable[Surveyed], seconds: float) -> bool:
-        """Whether errors would have shown: at any Service, and at each caller that last failed."""
-        if not any(service.after.total >= MIN_CONTROL_REQUESTS for service in services):
-            return False
-        kill = Kill.of(self._intent)
-        callers = list_failed_callers(kill, self._read_kills(kill.workload)) if kill else []
-        return not any(self._is_idle(caller, seconds) for caller in callers)
-
-    def _is_idle(self, caller: str, seconds: float) -> bool:
-        """Whether a caller that once had errors now had too few requests to have any."""
-        key = WorkloadKey.parse(caller)
-        snapshot = self._read_pods(key.namespace)
-        pods = {
-            uid
-            for owner, uids in snapshot.workloads.items()
-            # An Argo Rollout's pods are listed by ReplicaSet, whose name ends with a hash.
-            if owner == key or (owner.kind in PARTS and owner.name.rpartition("-")[0] == key.name)
-            for uid in uids
-        }
-        # One that is gone has no users, and must not keep the finding open for ever.
-        if not pods:
-            return key.namespace not in snapshot.namespaces
-        pages = self._api.pages(ENDPOINT_SLICES, key.namespace, ServiceSlice)
-        ports = {
-            part.service: [port.name or "" for port in (part.ports or ())[:MAX_PORTS]]
-            for part in chain.from_iterable(pages)
-            if any(pod.uid in pods for pod in part.all)
-        }
-        requests = sum(
-            service.after.total
-            for name in sorted(ports)[:_MAX_CALLER_SERVICES]
-            for counter in self._namesakes.find_counters(key.namespace, name, ports[name])
-            if counter.sharing is Sharing.NO
-            for service in self._store.survey(counter, seconds)
-        )
-        return requests < MIN_CONTROL_REQUESTS
+        busy = frozenset(_hash_of(it) for it in services if it.after.total >= MIN_CONTROL_REQUESTS)
+        is_judged = not self._has_allowance and (errors or (busy and not missing))
+        return BystanderCounts(bystanders, others if is_judged else None, tuple(missing), busy)
 
     def _find_falls(
         self, services: Iterable[Surveyed], seconds: float, *, is_widespread: bool
-    ) -> Iterator[Hurt]:
+    ) -> Iterator[tuple[Surveyed, Hurt]]:
         """Yield the errors that count, by Service. Without a name, the workload is empty."""
         suspects = [service for service in services if service.after.errors >= _MIN_ERRORS]
         suspects.sort(key=_rank, reverse=True)
@@ -225,11 +188,11 @@ class BystanderCount:
             else:
                 fall = self._examine(service, counts, is_widespread=is_widespread)
             if fall:
-                yield fall
+                yield service, fall
         # The rest aren't worth so many queries, but their errors must not go unseen.
         for service in suspects[MAX_HURT:]:
             if is_clearly_worse(service.after, service.before.share):
-                yield Hurt("", errors=round(service.after.errors))
+                yield service, Hurt("", errors=round(service.after.errors))
 
     def _examine_with_allowance(
         self, service: Surveyed, timeline: Timeline, counts: SourceCounts
@@ -275,7 +238,7 @@ class BystanderCount:
         kill = Kill.of(intent)
         if has_other_kill or has_new_pods or not (fall.workload and kill):
             return fall
-        known = [*filterfalse(is_stall, self._read_kills(None))]
+        known = [*filterfalse(is_stall, self._read_kills())]
         return weigh_fall(fall, counts, past, kill, known)
 
     def _name_fall(self, service: Surveyed, errors: int) -> tuple[Hurt, bool]:
@@ -298,6 +261,11 @@ class BystanderCount:
         falls = Bystanders(hurt=(Hurt(str(key), errors=errors),))
         (fall,) = with_owners(ClusterClient(self._api), falls).hurt
         return fall, has_rolled_out(pods, self._intent.reserved_at)
+
+
+def _hash_of(service: Surveyed) -> str:
+    """Identify a Service at one gateway or mesh across kills, without its name."""
+    return workload_hash(f"{service.counter.source.name} {service.name}")
 
 
 def _rank(service: Surveyed) -> float:

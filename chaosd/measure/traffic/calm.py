@@ -34,7 +34,7 @@ _SIGMAS = 5
 _MIN_HOURS = 3
 """A burst at the same minute of so many hours in a row shows a schedule."""
 _MAX_COINCIDENCE = 1 / 100
-"""Those, or one at the same time yesterday, must be at most this likely to be chance."""
+"""One at the same time yesterday shows a schedule if it is at most this likely to be chance."""
 _COMPARED_KILLS = 10
 """With how many of the newest kills of other victims a Service's errors are compared."""
 _WEEK, _SAME_TIME = timedelta(weeks=1), timedelta(minutes=5)
@@ -74,15 +74,10 @@ def judge_past(
     # Only a time without a kill can show a schedule.
     hours = [minutes for minutes in same_times if minutes and minutes <= free]
     alike = _find_bursts(day, served, counts, _ALIKE_SHARE)
-    is_hourly = sum(bool(minutes & alike) for minutes in hours[:_MIN_HOURS]) == _MIN_HOURS
-    is_daily = yesterday in hours and bool(yesterday & alike)
-    # A Service that also has such errors at other times may have had those by chance. So may one
-    # with a single outage of some hours.
+    # A Service that also has such errors at other times may have had yesterday's by chance.
     strays = (alike & free).difference(*same_times)
-    chance = len(strays) * max(map(len, same_times)) / max(1, len(free))
-    if (is_hourly and chance**_MIN_HOURS <= _MAX_COINCIDENCE) or (
-        is_daily and chance <= _MAX_COINCIDENCE
-    ):
+    is_rare = len(strays) * len(yesterday) <= len(free) * _MAX_COINCIDENCE
+    if _is_hourly(hours, alike, free) or (yesterday in hours and yesterday & alike and is_rare):
         return Past(is_scheduled=True)
 
     bursts = _find_bursts(day, served, counts, _BURST_SHARE)
@@ -98,6 +93,16 @@ def judge_past(
     # A Service that flaps can be lucky for hours, so its average calm is the limit.
     average = len(free) / (len(bursts & free) + 1)
     return Past(int(min(since_last, average) * MINUTE), has_yesterday=bool(yesterday))
+
+
+def _is_hourly(hours: Sequence[set[int]], bursts: set[int], free: set[int]) -> bool:
+    """Whether the same minutes of the last ``hours`` had bursts, with calm times between them."""
+    last = hours[:_MIN_HOURS]
+    if sum(bool(minutes & bursts) for minutes in last) < _MIN_HOURS:
+        return False
+    # One long outage also has errors at that minute of each hour.
+    between = free.intersection(range(min(last[-1]), max(last[0]))).difference(*last)
+    return len(between & bursts) < len(between) / 2
 
 
 def _find_bursts(day: Timeline, minutes: set[int], counts: SourceCounts, share: float) -> set[int]:

@@ -12,14 +12,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import timedelta
 
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.cascades import list_unexplained
 from chaosd.evidence.other_services import find_other_services
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
 from chaosd.history.revision import has_same_setup
-from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import MAX_HURT
+from chaosd.ledger.ledger import Intent, Revision
 from chaosd.ledger.traffic import Counted
 from chaosd.measure.traffic.count import MAX_LOOKBACK_SECONDS
 from chaosd.measure.traffic.other_kills import MAY_HAVE_HIT, is_under_way
@@ -95,30 +93,38 @@ def list_alike(kill: Kill, others: Iterable[Kill], withdrawals: Sequence[int]) -
     test = _identify_test(kill)
     alike = [other for other in others if _identify_test(other) == test and _was_over(other, kill)]
     for earlier in sorted(alike, key=lambda other: other.at, reverse=True):
-        is_expired = kill.at - earlier.at > EVIDENCE_SPAN
-        is_forgiven = earlier.at.timestamp() < max(withdrawals, default=0)
         # The setup is the workload's settings that affect recovery. A change there may be the fix.
-        if is_expired or is_forgiven or not has_same_setup(earlier.revision, kill.revision):
+        has_changed = not has_same_setup(earlier.revision, kill.revision)
+        if has_changed or _has_lapsed(earlier, kill, withdrawals):
             return
         yield earlier
 
 
-def list_failed_callers(kill: Kill, others: Iterable[Kill]) -> list[str]:
-    """List the workloads whose errors spoke against this victim, since they were last seen calm.
+def list_failed_callers(kill: Kill, others: Iterable[Kill], withdrawals: Sequence[int]) -> set[str]:
+    """Return the hashes of the Services whose errors have failed this test, and await a fix.
 
-    Kills with another setup count too, because this one may be the test of a fix.
+    Kills with another setup count too, because this one may be the test of that fix.
     """
     test = _identify_test(kill)
     alike = [other for other in others if _identify_test(other) == test and other.at < kill.at]
-    callers: list[str] = []
+    callers: set[str] = set()
+    calm_revisions: set[Revision] = set()
     for earlier in sorted(alike, key=lambda other: other.at, reverse=True):
-        counted = find_other_services(earlier.shown, earlier.workload)
-        if counted and not counted.failing:
+        if _has_lapsed(earlier, kill, withdrawals):
             break
-        if counted and (counted.is_strike or counted.repeats):
-            falls = list_unexplained(earlier.shown)
-            callers += (fall.workload for fall in falls if fall.errors and fall.calm)
-    return [*dict.fromkeys(callers)][:MAX_HURT]
+        counted = find_other_services(earlier.shown, earlier.workload)
+        if counted and not (counted.failing or counted.has_idle_caller):
+            calm_revisions.add(earlier.revision)
+        # A calm kill without a change may have been luck, and has confirmed no fix.
+        elif counted and counted.repeats and calm_revisions <= {earlier.revision}:
+            callers.update(counted.callers)
+    return callers
+
+
+def _has_lapsed(earlier: Kill, kill: Kill, withdrawals: Sequence[int]) -> bool:
+    """Whether an earlier kill had expired or been forgiven by the time of this one."""
+    is_forgiven = earlier.at.timestamp() < max(withdrawals, default=0)
+    return is_forgiven or kill.at - earlier.at > EVIDENCE_SPAN
 
 
 def _identify_test(kill: Kill) -> tuple[object, ...]:

@@ -65,6 +65,7 @@ from chaosd.measure.traffic.count import Window, count_service
 from chaosd.measure.traffic.earlier_kills import (
     find_earlier_harm,
     list_alike,
+    list_failed_callers,
     time_all_kills,
     time_earlier_kills,
 )
@@ -72,6 +73,7 @@ from chaosd.measure.traffic.namesakes import Namesakes
 from chaosd.measure.traffic.other_kills import is_mixed_with_another_kill, with_other_kills
 from chaosd.measure.traffic.prometheus import (
     MAX_SCRAPE_SECONDS,
+    IncompleteError,
     RequestCounter,
     Store,
     describe_failure,
@@ -381,21 +383,36 @@ class RealTraffic:
         others = counts.others
         counted = replace(counted, sources=(*counted.sources, *counts.missing), others=others)
         shown = Shown(traffic={intent.workload: counted}, bystanders=counts.bystanders)
-        if not (others and others.failing and (kill := _record_with(intent, shown))):
+        if not (others and (kill := _record_with(intent, shown))):
             return counted
-        alike = list_alike(kill, self._read_kills(kill.workload), self._withdrawals_of(kill))
-        return replace(counted, others=replace(others, repeats=count_repeats(kill, alike)))
+        withdrawals = self._withdrawals_of(kill)
+        if others.failing:
+            alike = list_alike(kill, self._read_kills(kill.workload), withdrawals)
+            others = replace(others, repeats=count_repeats(kill, alike))
+        else:
+            callers = list_failed_callers(kill, self._read_all_records(kill.workload), withdrawals)
+            others = replace(others, has_idle_caller=not callers <= counts.busy)
+        return replace(counted, others=others)
 
     def _read_kills(self, workload: str | None = None) -> list[Kill]:
-        """Return the records of at least a workload's kills. To read all is slow."""
-        last_read = self._process.store.last
-        recent = newest_kills(last_read.ledger) if last_read else {}
+        """Return the kills that can confirm errors. Without some, chaosd only blames less."""
+        try:
+            return self._read_all_records(workload)
+        except CallFailed:  # the history can't be read, but the ledger has the newest kills
+            return [*self._list_recent_kills().values()]
+
+    def _read_all_records(self, workload: str | None) -> list[Kill]:
+        """Return at least one workload's kills, or else all, which is slow. Raises CallFailed."""
         containing = [workload] if workload else None
         try:
             stored = self._process.history.read_kills(None, lambda _: None, containing)
-            return [*KnownKills(recent, stored, None).all()]
-        except CallFailed:  # the history can't be read, but the ledger has the newest kills
-            return [*recent.values()]
+            return [*KnownKills(self._list_recent_kills(), stored, None).all()]
+        except CallFailed as error:
+            raise IncompleteError("chaosd could not read its history") from error
+
+    def _list_recent_kills(self) -> Mapping[str, Kill]:
+        last_read = self._process.store.last
+        return newest_kills(last_read.ledger) if last_read else {}
 
     def _withdrawals_of(self, kill: Kill) -> Sequence[int]:
         last_read = self._process.store.last

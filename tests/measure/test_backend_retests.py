@@ -1,0 +1,87 @@
+"""Only the Services that failed in a backend's evictions can confirm its fix."""
+
+from datetime import timedelta
+
+import pytest
+from msgspec.structs import replace
+
+from chaosd.evidence.assessment import assess_intent
+from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.weakness_table import FAILS_CALLERS
+from chaosd.history.answer import newest_kills
+from chaosd.ledger.ledger import Revision, workload_hash
+from chaosd.ledger.shown import Shown
+from chaosd.ledger.traffic import Counted, OtherServices
+from tests.measure.test_backend_coincidences import killed, url  # noqa: F401 - fixtures
+from tests.measure.test_backend_errors import EARLIER, HEALTH, STOCK, Eviction
+
+pytestmark = pytest.mark.slow
+
+BROKEN = Revision("1", "aaaa")
+CALM = Shown(checks={STOCK: HEALTH}, traffic={STOCK: Counted(others=OtherServices())})
+
+
+@pytest.fixture(scope="module")
+def failure(url, killed):  # noqa: F811
+    eviction = Eviction(url, killed, "again", HEALTH)
+    eviction.add_strikes()
+    eviction.add_other_victim()
+    intent = eviction.count()
+    assert assess_intent(intent).outcome == "failed"
+    return intent.shown
+
+
+@pytest.fixture
+def retest(url, killed, failure):  # noqa: F811
+    """Begins an eviction after the failure, and after a new setup."""
+
+    def begin(story):
+        eviction = Eviction(url, killed, story, HEALTH)
+        eviction.add(EARLIER, failure, revision=BROKEN)
+        return eviction
+
+    return begin
+
+
+def follow(eviction):
+    intent = eviction.count()
+    kills = newest_kills(eviction.context.store.newest().ledger).values()
+    return Progress.of_kills(STOCK, kills, intent.reserved_at + timedelta(hours=1), intent.revision)
+
+
+def has_idle_caller(eviction):
+    return eviction.count().shown.traffic[STOCK].others.has_idle_caller
+
+
+@pytest.mark.parametrize(("story", "is_fixed"), [("calm", True), ("idle caller", False)])
+def test_only_a_busy_caller_confirms_its_backends_fix(retest, story, is_fixed):
+    progress = follow(retest(story))
+    assert bool(progress.fixed) is is_fixed
+    assert ("chaosd forgive" in str(progress.unknown)) is not is_fixed
+
+
+def test_a_lucky_eviction_before_the_fix_changes_nothing(retest):
+    eviction = retest("idle caller")
+    eviction.add(-3000, CALM, revision=BROKEN)
+    assert not follow(eviction).fixed
+
+
+def test_after_a_confirmed_fix_the_caller_may_be_idle(retest):
+    eviction = retest("idle caller")
+    eviction.add(-3000, CALM)
+    assert not has_idle_caller(eviction)
+
+
+def test_forgiving_ends_the_wait_for_a_caller(retest):
+    eviction = retest("idle caller")
+    at = int(eviction.intent.reserved_at.timestamp()) - 600
+    eviction.context.change(lambda old: replace(old, withdrawn={workload_hash(STOCK): (at,)}))
+    assert not has_idle_caller(eviction)
+
+
+def test_an_unreadable_history_confirms_nothing(retest):
+    eviction = retest("calm")
+    eviction.shop.scene.fault(do="status", status=500, path="chaosd-history", count=999)
+    assessed = assess_intent(eviction.count()).workloads[STOCK]
+    assert (assessed.outcome, FAILS_CALLERS in assessed.shown.passed) == ("unmeasured", False)
+    assert "could not read its history" in str(assessed.shown.traffic[STOCK].sources)
