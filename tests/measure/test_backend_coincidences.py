@@ -8,18 +8,17 @@ import pytest
 from chaosd.evidence.assessment import assess_intent
 from chaosd.ledger.shown import Bystanders, Hurt, Shown
 from chaosd.ledger.traffic import AFTER, Counted, OtherServices
-from tests.measure.test_backend_errors import (
+from tests.measure.backends import (
     CALM,
     CART,
-    DAY,
     EARLIER,
     FIRST,
     HEALTH,
     HOUR,
     MAIL,
     Eviction,
+    serve_stories,
 )
-from tests.tools.monitoring.prometheus import Prometheus
 
 pytestmark = pytest.mark.slow
 
@@ -31,24 +30,7 @@ STORIES = {
     "always stalls": (8, dict.fromkeys(("shop-cart", *CALM), IN_ALL_KILLS)),
     "again": (8, {"shop-cart": IN_OWN_KILLS}),
     "quiet": (0.3, {"shop-cart": IN_OWN_KILLS}),
-    "calm": (8, {"shop-cart": []}),
-    "idle caller": (8, {"shop-cart-admin": []}),
 }
-"""The requests a second, and from when and for how many seconds each Service fails them all."""
-
-
-def scrapes(killed: float) -> Iterator[str]:
-    times = [*range(-DAY - 600, -2400, 60), *range(-2400, 2400, 15)]
-    for story, (rate, services) in STORIES.items():
-        yield from (f'up{{story="{story}"}} 1 {killed + at:.0f}' for at in times)
-        for name, spans in (CALM | services).items():
-            labels = f'story="{story}",service="{name}-80@kubernetes"'
-            for at in times if spans else times[-400:]:
-                errors = int(sum(rate * min(length, max(0, at - start)) for start, length in spans))
-                for code, total in ((200, int(rate * (at - times[0])) - errors), (502, errors)):
-                    if total:
-                        series = f'traefik_service_requests_total{{code="{code}",{labels}}}'
-                        yield f"{series} {total} {killed + at:.0f}"
 
 
 @pytest.fixture(scope="module")
@@ -58,9 +40,7 @@ def killed() -> float:
 
 @pytest.fixture(scope="module")
 def url(tmp_path_factory: pytest.TempPathFactory, killed: float) -> Iterator[str]:
-    folder = tmp_path_factory.mktemp("coincidences")
-    (folder / "samples").write_text("\n".join([*scrapes(killed), "# EOF\n"]))
-    with Prometheus(folder, folder / "samples") as prometheus:
+    with serve_stories(STORIES, killed, tmp_path_factory.mktemp("stories")) as prometheus:
         yield prometheus.url
 
 

@@ -6,8 +6,6 @@ One Prometheus has a day of each story, as if those were clusters. The victim is
 
 import time
 from collections.abc import Iterator
-from datetime import timedelta
-from typing import Any
 from urllib.request import urlopen
 
 import pytest
@@ -16,7 +14,6 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.config.model import Prometheus as Server
 from chaosd.evidence.assessment import assess_intent
-from chaosd.evidence.cascades import Cascades
 from chaosd.evidence.completeness import is_complete
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.strangers import without_strangers
@@ -24,26 +21,31 @@ from chaosd.evidence.traffic_findings import with_traffic_findings
 from chaosd.evidence.weakness_table import FAILS_CALLERS
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.evidence.wording.long_form import describe_measurement
-from chaosd.history.answer import newest_kills
 from chaosd.ledger.ledger import Intent
-from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, Shown
+from chaosd.ledger.shown import Bystanders, Hurt, Shown
 from chaosd.ledger.traffic import AFTER, Counted, OtherServices
 from chaosd.measure.traffic.victim_errors import RealTraffic
 from tests.evidence.outputs import record_of
+from tests.measure.backends import (
+    CALM,
+    CART,
+    DAY,
+    EARLIER,
+    FIRST,
+    HEALTH,
+    HOUR,
+    MAIL,
+    STOCK,
+    Eviction,
+)
 from tests.measure.traffic_shop import Shop
 from tests.support import scenarios
-from tests.support.scenes.scene import only
 from tests.support.traffic import counted
 from tests.tools.monitoring.prometheus import Prometheus
 from tests.victims.etcd.stub import Request, Stub, http
 
 pytestmark = pytest.mark.slow
 
-HOUR, DAY = 3600, 86_400
-FIRST, EARLIER = -4 * HOUR - 1900, -2 * HOUR - 900
-"""When the victim's last two kills were."""
-STOCK, CART, MAIL = (f"shop/Deployment/{name}" for name in ("stock", "cart", "mail"))
-CALM = {f"shop-calm{number}": () for number in range(5)}
 STORIES: dict[str, dict[str, tuple[int, ...]]] = {
     "calm": {"shop-cart": ()},
     "once": {"shop-cart": (0,)},
@@ -62,8 +64,6 @@ STORIES: dict[str, dict[str, tuple[int, ...]]] = {
     "unscraped": {"shop-cart": ()},
 }
 """When each Service fails all its requests for 6 s, in seconds since the kill."""
-HEALTH = ServiceCheck(Served.YES, "stock", Method.PROBE_PATH, tries=200)
-PAGE = replace(HEALTH, method=Method.PATH, path="/items", path_hash="items")
 
 
 def scrapes(killed: float) -> Iterator[str]:
@@ -94,73 +94,6 @@ def url(tmp_path_factory: pytest.TempPathFactory, killed: float) -> Iterator[str
     (folder / "samples").write_text("\n".join([*scrapes(killed), "# EOF\n"]))
     with Prometheus(folder, folder / "samples") as prometheus:
         yield prometheus.url
-
-
-class Eviction:
-    """An eviction in which chaosd's own requests were answered, and whose counts are due."""
-
-    def __init__(
-        self, url: str, killed: float, story: str, check: ServiceCheck = PAGE, victim: str = "stock"
-    ) -> None:
-        server = Server(url=url, alerts="none", cluster_labels=f'story="{story}"')
-        self.shop = Shop(server, killed, victim, ["cart", *(name[5:] for name in CALM)])
-        self.context = self.shop.process.context
-        first = only(self.shop.scene)
-        self._id = first.id
-        self.context.showed(first.id, Shown(checks={first.workload: check}))
-        self.shop.hit(victim)
-
-    @property
-    def intent(self) -> Intent:
-        intent = self.context.store.newest().ledger.find(self._id)
-        assert intent is not None
-        return intent
-
-    def count(self) -> Intent:
-        self.shop.count_all()
-        return self.intent
-
-    def add(
-        self, seconds: float, shown: Shown, workload: str | None = None, **changes: Any
-    ) -> None:
-        """Record another kill, so many ``seconds`` after this one."""
-        intent = self.intent
-        at = intent.reserved_at + timedelta(seconds=seconds)
-        times: dict[str, Any] = dict.fromkeys(
-            ("reserved_at", "settled_at", "verdict_at", "recovered_at", "closed_at"), at
-        )
-        other = replace(intent, id=f"{seconds}", shown=shown, **times, **changes)
-        if workload:
-            other = replace(other, workload=workload, uids={}, workloads=())
-        self.context.change(lambda old: replace(old, outcomes={**old.outcomes, other.id: other}))
-
-    def add_strikes(
-        self,
-        caller: str = CART,
-        *,
-        is_widespread: bool = False,
-        calm: int = 4 * HOUR,
-        times: tuple[int, ...] = (FIRST, EARLIER),
-    ) -> None:
-        """Record earlier kills of the victim, in which ``caller`` failed after a ``calm`` time."""
-        fall = Hurt(caller, calm=calm, errors=48, is_specific=True)
-        others = OtherServices(1, 48, is_widespread, is_strike=not is_widespread)
-        shown = Shown(
-            checks=self.intent.shown.checks,
-            bystanders=Bystanders(6, (fall,), counted=6, counted_seconds=100),
-            traffic={self.intent.workload: Counted(others=others)},
-        )
-        for seconds in times:
-            self.add(seconds, shown)
-
-    def add_other_victim(self, seconds: float = -1500, *hurt: Hurt) -> None:
-        self.add(seconds, Shown(bystanders=Bystanders(6, hurt, counted=6)), MAIL)
-
-    def list_weak_bystanders(self) -> list[str]:
-        cascades = Cascades()
-        for kill in newest_kills(self.context.store.newest().ledger).values():
-            cascades.note(kill)
-        return [*cascades.weaknesses()]
 
 
 def codes_of(intent: Intent) -> list[str]:

@@ -1,5 +1,6 @@
 """Only the Services that failed in a backend's evictions can confirm its fix."""
 
+import time
 from datetime import timedelta
 
 import pytest
@@ -11,18 +12,33 @@ from chaosd.evidence.weakness_table import FAILS_CALLERS
 from chaosd.history.answer import newest_kills
 from chaosd.ledger.ledger import Revision, workload_hash
 from chaosd.ledger.shown import Shown
-from chaosd.ledger.traffic import Counted, OtherServices
-from tests.measure.test_backend_coincidences import killed, url  # noqa: F401 - fixtures
-from tests.measure.test_backend_errors import EARLIER, HEALTH, STOCK, Eviction
+from chaosd.ledger.traffic import AFTER, Counted, OtherServices
+from tests.measure.backends import EARLIER, FIRST, HEALTH, STOCK, Eviction, serve_stories
 
 pytestmark = pytest.mark.slow
 
 BROKEN = Revision("1", "aaaa")
-CALM = Shown(checks={STOCK: HEALTH}, traffic={STOCK: Counted(others=OtherServices())})
+CALM_KILL = Shown(checks={STOCK: HEALTH}, traffic={STOCK: Counted(others=OtherServices())})
+STORIES = {
+    "again": (8, {"shop-cart": [(at + 5, 20) for at in (FIRST, EARLIER, 0)]}),
+    "calm": (8, {"shop-cart": []}),
+    "idle caller": (8, {"shop-cart-admin": []}),
+}
 
 
 @pytest.fixture(scope="module")
-def failure(url, killed):  # noqa: F811
+def killed():
+    return time.time() - AFTER - 30
+
+
+@pytest.fixture(scope="module")
+def url(tmp_path_factory, killed):
+    with serve_stories(STORIES, killed, tmp_path_factory.mktemp("stories")) as prometheus:
+        yield prometheus.url
+
+
+@pytest.fixture(scope="module")
+def failure(url, killed):
     eviction = Eviction(url, killed, "again", HEALTH)
     eviction.add_strikes()
     eviction.add_other_victim()
@@ -32,7 +48,7 @@ def failure(url, killed):  # noqa: F811
 
 
 @pytest.fixture
-def retest(url, killed, failure):  # noqa: F811
+def retest(url, killed, failure):
     """Begins an eviction after the failure, and after a new setup."""
 
     def begin(story):
@@ -62,13 +78,13 @@ def test_only_a_busy_caller_confirms_its_backends_fix(retest, story, is_fixed):
 
 def test_a_lucky_eviction_before_the_fix_changes_nothing(retest):
     eviction = retest("idle caller")
-    eviction.add(-3000, CALM, revision=BROKEN)
+    eviction.add(-3000, CALM_KILL, revision=BROKEN)
     assert not follow(eviction).fixed
 
 
 def test_after_a_confirmed_fix_the_caller_may_be_idle(retest):
     eviction = retest("idle caller")
-    eviction.add(-3000, CALM)
+    eviction.add(-3000, CALM_KILL)
     assert not has_idle_caller(eviction)
 
 

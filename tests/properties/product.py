@@ -343,7 +343,7 @@ class _Kill:
         client, server = SimpleNamespace(send=send), Prometheus(url="http://prometheus.invalid")
         awaited = AwaitedService("web", 0.0, self.world.recovered_at)
         self.showed(ID, Shown(traffic={WEB: Counted(pods=2, due=round(2 * now), awaited=awaited)}))
-        self.history = SimpleNamespace(kills=lambda _: ())
+        self.history = SimpleNamespace(read_kills=lambda *_: ())
         api = SimpleNamespace(clock=ServerClock(lambda: after(now), lambda: now))
         counting, intent = RealTraffic(self, api, _call), read_intents(self)[ID]
         targets = counting._find_targets(intent, _Progress(), client, server)
