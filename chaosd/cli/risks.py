@@ -2,7 +2,7 @@
 
 import os
 import sys
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from math import inf
@@ -100,8 +100,8 @@ class _Scan(NamedTuple):
     environments: int = 1
     files: frozenset[str] | None = None
     """The absolute paths of the files that were judged; None for a cluster."""
-    unread_workloads: Collection[str] = ()
-    """Those that have pods in the cluster, but were malformed or forbidden."""
+    reader: Reader | None = None
+    """What has read the cluster; None for files."""
 
     @property
     def is_empty(self) -> bool:
@@ -183,8 +183,8 @@ def _scan_cluster(
     scans.require_read(reader, "deployments")  # without them, there is nothing worth printing
     coverage = reader.coverage()  # before the evidence, whose gaps skip no rule
     findings = _add_evidence(findings, session, reader)
-    scan = _Scan(source, reader.now(), counts, findings, coverage, reader.cluster.unread)
-    return scan._replace(unread_workloads=reader.unread_workloads)
+    unread = reader.cluster.unread
+    return _Scan(source, reader.now(), counts, findings, coverage, unread, reader=reader)
 
 
 def _add_evidence(findings: list[Finding], session: Session, reader: Reader) -> list[Finding]:
@@ -263,8 +263,8 @@ def _was_checked(
     if namespace and not known.about.startswith(f"{namespace}/"):
         return False
     if scan.files is None:
-        is_unread = known.about in scan.unread_workloads or scan.coverage.unread_essentials
-        return not (known.place or is_unread)
+        is_missed = scan.reader is not None and scan.reader.has_missed(known.about)
+        return not (known.place or is_missed or scan.coverage.unread_essentials)
     file = existing_file(known)
     return file in scan.files if file else bool(known.place) and not scan.unread
 

@@ -51,6 +51,7 @@ _RARE_WORKLOADS: Mapping[Resource, type[Workload]] = {
     resources.REPLICATION_CONTROLLERS: objects.ReplicationController,
 }
 """Nearly all of these are revisions of other workloads. They are listed only if one is not."""
+_KINDS = {resource.kind: resource for resource in (*_WORKLOADS, *_RARE_WORKLOADS)}
 _ADD_ONS = (resources.ROLLOUTS, resources.DEPLOYMENT_CONFIGS, resources.SCALED_OBJECTS)
 """Resources that most clusters don't have."""
 _ESSENTIALS = (
@@ -88,8 +89,7 @@ def scan_cluster(reader: Reader, servers: Mapping[str, Sequence[str]]) -> Iterat
 def _judge_namespace(reader: Reader, census: Census, now: datetime) -> Iterator[Finding]:
     reader.judged_workloads += len(census.cluster.workloads)
     reader.skipped_kinds.update(key.kind for key in census.other_owners)
-    known_kinds = {resource.kind for resource in (*_WORKLOADS, *_RARE_WORKLOADS)}
-    reader.unread_workloads |= {str(key) for key in census.other_owners if key.kind in known_kinds}
+    reader.unread_workloads.update(str(key) for key in census.other_owners if key.kind in _KINDS)
     return judge_workloads(census, now)
 
 
@@ -188,6 +188,12 @@ class Reader:
         """For reading objects as a kill does."""
         return ClusterClient(self._api)
 
+    def has_missed(self, about: str) -> bool:
+        """Whether ``namespace/Kind/name`` may be a workload that was malformed or forbidden."""
+        resource = _KINDS.get(about.partition("/")[2].partition("/")[0])
+        is_forbidden = resource is not None and resource.plural in self.cluster.unread_resources
+        return is_forbidden or about in self.unread_workloads
+
     def coverage(self) -> Coverage:
         """What :func:`scan_cluster` judged. Ask after its last finding."""
         coverage = _coverage(self.cluster, self.judged_workloads, self.skipped_kinds)
@@ -244,6 +250,7 @@ class Reader:
         with suppress(ValidationError):
             item = decode(text, Object)
             name = str(WorkloadKey(item.namespace, resource.kind, item.name))
+            self.unread_workloads.add(name)
         why = clipped(str(error), 200)
         self.cluster.unjudged.append(f"{name} could not be read, so it was not checked: {why}.")
 

@@ -158,6 +158,16 @@ def test_a_baseline_of_a_cluster(shop: Shop, tmp_path: Path) -> None:
     assert (answer.code, answer.json["baseline"]["unchanged"]) == (0, 1)
 
 
+def test_the_finding_of_a_forbidden_kind_is_not_fixed(shop: Shop, tmp_path: Path) -> None:
+    earlier = shop.say("risks", "-o", "json").json
+    earlier["findings"].append({**earlier["findings"][0], "about": "shop/CronJob/nightly"})
+    baseline = tmp_path / "baseline.json"
+    baseline.write_text(json.dumps(earlier))
+    shop.server.api.access.deny(Denial("list", "batch", "cronjobs"))
+    compared = shop.say("risks", "--baseline", str(baseline), "-o", "json").json["baseline"]
+    assert (len(compared["fixed"]), len(compared["notChecked"])) == (0, 1)
+
+
 def test_the_namespace_option_places_and_selects_manifests() -> None:
     file = CASES / "namespace-option.yaml"
     assert rules_of(scan(file, "-n", "shop")) == ["budget-never-allows"]
