@@ -136,9 +136,9 @@ class OtherServices(Struct, frozen=True, rename="camel", omit_defaults=True):
     repeats: int = 0
     """In how many such kills one of them failed, this one included; 0 if that may be chance."""
     callers: tuple[str, ...] = ()
-    """The hashes of the Services whose errors point at the victim."""
+    """The hashes of the Services whose errors came after a calm time."""
     has_idle_caller: bool = False
-    """Whether one of the ``callers`` of an unfixed failure had too few requests to show a fix."""
+    """Whether one of the ``callers`` of an open finding had too few requests to show a fix."""
 
 
 class Counted(Struct, frozen=True, rename="camel", omit_defaults=True):

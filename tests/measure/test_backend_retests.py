@@ -13,7 +13,7 @@ from chaosd.history.answer import newest_kills
 from chaosd.ledger.ledger import Revision, workload_hash
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.traffic import AFTER, Counted, OtherServices
-from tests.measure.backends import EARLIER, FIRST, HEALTH, STOCK, Eviction, serve_stories
+from tests.measure.backends import EARLIER, FIRST, HEALTH, PAGE, STOCK, Eviction, serve_stories
 
 pytestmark = pytest.mark.slow
 
@@ -23,6 +23,7 @@ STORIES = {
     "again": (8, {"shop-cart": [(at + 5, 20) for at in (FIRST, EARLIER, 0)]}),
     "calm": (8, {"shop-cart": []}),
     "idle caller": (8, {"shop-cart-admin": []}),
+    "caller down": (8, {"shop-cart": [(-1500, 4000)]}),
 }
 
 
@@ -51,9 +52,12 @@ def failure(url, killed):
 def retest(url, killed, failure):
     """Begins an eviction after the failure, and after a new setup."""
 
-    def begin(story):
+    def begin(story, repeats=3, check=HEALTH):
         eviction = Eviction(url, killed, story, HEALTH)
-        eviction.add(EARLIER, failure, revision=BROKEN)
+        counted = failure.traffic[STOCK]
+        counted = replace(counted, others=replace(counted.others, repeats=repeats))
+        shown = replace(failure, traffic={STOCK: counted}, checks={STOCK: check})
+        eviction.add(EARLIER, shown, revision=BROKEN)
         return eviction
 
     return begin
@@ -69,9 +73,10 @@ def has_idle_caller(eviction):
     return eviction.count().shown.traffic[STOCK].others.has_idle_caller
 
 
-@pytest.mark.parametrize(("story", "is_fixed"), [("calm", True), ("idle caller", False)])
-def test_only_a_busy_caller_confirms_its_backends_fix(retest, story, is_fixed):
-    progress = follow(retest(story))
+@pytest.mark.parametrize("repeats", [0, 3])
+@pytest.mark.parametrize("story", ["calm", "idle caller", "caller down"])
+def test_only_a_busy_caller_confirms_its_backends_fix(retest, story, repeats):
+    progress, is_fixed = follow(retest(story, repeats)), story == "calm"
     assert bool(progress.fixed) is is_fixed
     assert ("chaosd forgive" in str(progress.unknown)) is not is_fixed
 
@@ -86,6 +91,17 @@ def test_after_a_confirmed_fix_the_caller_may_be_idle(retest):
     eviction = retest("idle caller")
     eviction.add(-3000, CALM_KILL)
     assert not has_idle_caller(eviction)
+
+
+def test_a_rollback_awaits_the_caller_again(retest, failure):
+    eviction = retest("idle caller")
+    eviction.add(EARLIER, failure, revision=replace(eviction.intent.revision, release="old"))
+    eviction.add(-3000, CALM_KILL, revision=Revision("2", "bbbb"))
+    assert has_idle_caller(eviction)
+
+
+def test_a_backend_whose_page_kept_answering_awaits_no_caller(retest):
+    assert not has_idle_caller(retest("idle caller", check=PAGE))
 
 
 def test_forgiving_ends_the_wait_for_a_caller(retest):

@@ -63,3 +63,8 @@ def test_one_outage_is_no_hourly_job_even_with_other_kills_in_it(minutes):
     times = (60 * minute - hours * HOUR for hours in (3, 2) for minute in minutes)
     known = [judge({}, at, VICTIMS["m"], []) for at in times]
     assert has_unexcused_errors([*outage, (10, 48)], known)
+
+
+def test_a_crash_loop_of_some_hours_is_no_hourly_job():
+    loop = [(at, 40) for at in range(-3 * HOUR - 600, -3000, 200)]
+    assert has_unexcused_errors([*loop, (10, 48)])

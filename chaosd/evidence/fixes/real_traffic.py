@@ -43,8 +43,8 @@ FIX_EITHER_SIDE = (
 )
 NO_COUNTS = "it hasn't received Prometheus' counts for a kill"
 IDLE_CALLER = (
-    "a Service whose users got errors before had too few requests to show a fix. Test again when it"
-    " is busy, or run `chaosd forgive` if it is gone"
+    "a Service whose users got errors before served too few requests to show a fix. Test again when"
+    " it is busy, or run `chaosd forgive` if it is gone"
 )
 _MAX_NAMES = 2
 _DOUBTS = {

@@ -164,11 +164,11 @@ class BystanderCount:
         is_strike = not widespread and any(fall.calm >= _STRIKE_CALM_SECONDS for fall in hurt)
         # Errors of most Services withhold the pass even if each has too few for a fall.
         errors = max([fall.errors for fall in falls], widespread, key=len)
-        callers = tuple(_hash_of(service) for service, fall in found if fall.is_specific)
+        callers = tuple(_hash_of(service) for service, fall in found if fall.calm)
         others = OtherServices(
             len(errors), sum(errors), bool(widespread), is_strike, callers=callers
         )
-        busy = frozenset(_hash_of(it) for it in services if it.after.total >= MIN_CONTROL_REQUESTS)
+        busy = frozenset(map(_hash_of, filter(_is_busy, services)))
         is_judged = not self._has_allowance and (errors or (busy and not missing))
         return BystanderCounts(bystanders, others if is_judged else None, tuple(missing), busy)
 
@@ -261,6 +261,11 @@ class BystanderCount:
         falls = Bystanders(hurt=(Hurt(str(key), errors=errors),))
         (fall,) = with_owners(ClusterClient(self._api), falls).hurt
         return fall, has_rolled_out(pods, self._intent.reserved_at)
+
+
+def _is_busy(service: Surveyed) -> bool:
+    """Whether new errors would have shown. They wouldn't in a Service that is idle, or down."""
+    return service.after.total - service.after.errors >= MIN_CONTROL_REQUESTS
 
 
 def _hash_of(service: Surveyed) -> str:

@@ -11,6 +11,7 @@ The functions are pure. :mod:`chaosd.evidence.cascades` turns calm times into a 
 import math
 from collections.abc import Sequence
 from datetime import timedelta
+from itertools import takewhile
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -34,7 +35,7 @@ _SIGMAS = 5
 _MIN_HOURS = 3
 """A burst at the same minute of so many hours in a row shows a schedule."""
 _MAX_COINCIDENCE = 1 / 100
-"""One at the same time yesterday shows a schedule if it is at most this likely to be chance."""
+"""Those, or one at the same time yesterday, must be at most this likely to be chance."""
 _COMPARED_KILLS = 10
 """With how many of the newest kills of other victims a Service's errors are compared."""
 _WEEK, _SAME_TIME = timedelta(weeks=1), timedelta(minutes=5)
@@ -96,13 +97,15 @@ def judge_past(
 
 
 def _is_hourly(hours: Sequence[set[int]], bursts: set[int], free: set[int]) -> bool:
-    """Whether the same minutes of the last ``hours`` had bursts, with calm times between them."""
-    last = hours[:_MIN_HOURS]
-    if sum(bool(minutes & bursts) for minutes in last) < _MIN_HOURS:
+    """Whether the same minutes of the last ``hours`` had bursts, more often than by chance."""
+    run = [*takewhile(bursts.intersection, hours)]
+    if len(run) < _MIN_HOURS:
         return False
-    # One long outage also has errors at that minute of each hour.
-    between = free.intersection(range(min(last[-1]), max(last[0]))).difference(*last)
-    return len(between & bursts) < len(between) / 2
+    # A long outage or a crash loop has errors at that minute of each hour, but at any other too.
+    between = free.intersection(range(min(run[-1]), max(run[0]))).difference(*run)
+    strays, width = between & bursts, max(map(len, run))
+    hits = sum(not strays.isdisjoint(range(start, start + width)) for start in between)
+    return bool(between) and (hits / len(between)) ** len(run) <= _MAX_COINCIDENCE
 
 
 def _find_bursts(day: Timeline, minutes: set[int], counts: SourceCounts, share: float) -> set[int]:

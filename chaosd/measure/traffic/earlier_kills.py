@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import timedelta
 
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.other_services import find_other_services
+from chaosd.evidence.other_services import find_other_services, is_callers_fault
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
@@ -101,9 +101,9 @@ def list_alike(kill: Kill, others: Iterable[Kill], withdrawals: Sequence[int]) -
 
 
 def list_failed_callers(kill: Kill, others: Iterable[Kill], withdrawals: Sequence[int]) -> set[str]:
-    """Return the hashes of the Services whose errors have failed this test, and await a fix.
+    """Return the hashes of the Services whose errors are an open finding of this victim.
 
-    Kills with another setup count too, because this one may be the test of that fix.
+    Kills with another setup count too, because this one may be the test of a fix.
     """
     test = _identify_test(kill)
     alike = [other for other in others if _identify_test(other) == test and other.at < kill.at]
@@ -113,12 +113,23 @@ def list_failed_callers(kill: Kill, others: Iterable[Kill], withdrawals: Sequenc
         if _has_lapsed(earlier, kill, withdrawals):
             break
         counted = find_other_services(earlier.shown, earlier.workload)
-        if counted and not (counted.failing or counted.has_idle_caller):
+        if counted is None or (counted.failing and is_callers_fault(earlier.shown, kill.workload)):
+            continue
+        if not (counted.failing or counted.has_idle_caller):
             calm_revisions.add(earlier.revision)
-        # A calm kill without a change may have been luck, and has confirmed no fix.
-        elif counted and counted.repeats and calm_revisions <= {earlier.revision}:
+        elif counted.repeats:
+            if not any(_was_fix(earlier.revision, calm, kill.revision) for calm in calm_revisions):
+                callers.update(counted.callers)
+        # What may have been chance is settled by any calm kill.
+        elif counted.is_strike and not calm_revisions:
             callers.update(counted.callers)
     return callers
+
+
+def _was_fix(failed: Revision, calm: Revision, now: Revision) -> bool:
+    """Whether a calm kill has confirmed a change that is still in place. Else it may be luck."""
+    is_rolled_back = has_same_setup(failed, now) and not has_same_setup(failed, calm)
+    return calm != failed and not is_rolled_back
 
 
 def _has_lapsed(earlier: Kill, kill: Kill, withdrawals: Sequence[int]) -> bool:
