@@ -8,7 +8,7 @@ it again when the page or the dashboard changes. An argument takes only some pic
 import math
 import sys
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Sequence
 from contextlib import ExitStack
 from itertools import chain
 from pathlib import Path
@@ -51,8 +51,8 @@ OF_THE_DEMO = (
     Picture("page-light", "/", "#recent"),
     Picture("page-dark", "/", "#recent", dark=True),
     Picture("workloads-light", "/workloads?show=tested", ".card"),
-    Picture("kill", "/kills/{kill}", "#fix .more"),
-    Picture("phone", "/", "#because .last", width=390),
+    Picture("kill", "/kills/{kill}", "#fix"),
+    Picture("phone", "/", "#because", width=390),
     Picture("why", "/why?target=shop/Deployment/search", ".card >> nth=1"),
 )
 OF_THE_FLEET = (
@@ -75,6 +75,8 @@ def main(arguments: Sequence[str]) -> int:
     with ExitStack() as stack, tempfile.TemporaryDirectory() as folder:
         browser = stack.enter_context(running(executable))
         scenes = {"demo": _demo_scene(), "fleet": _fleet_scene(Path(folder))}
+        for scene in scenes.values():  # after an error, it still has threads to stop
+            stack.callback(scene.close)
         wanted = "".join(arguments)
         chosen = (scene for name, scene in scenes.items() if wanted in ("", "page", name))
         for address, pictures in chain(*chosen):
@@ -90,7 +92,7 @@ def main(arguments: Sequence[str]) -> int:
     return 0
 
 
-def _demo_scene() -> Iterator[tuple[str, Sequence[Picture]]]:
+def _demo_scene() -> Generator[tuple[str, Sequence[Picture]]]:
     """The sandbox's shop. Its clock is paced, so that a busy machine doesn't change the results."""
     clock = PacedClock(START, SPEED)
     with Stage(SPEED, None, None, 0, 0, silent, controllers=LAGGING, clock=clock) as stage:
@@ -108,7 +110,7 @@ def _demo_scene() -> Iterator[tuple[str, Sequence[Picture]]]:
             clock.allow(math.inf)  # the daemon can't finish an attempt while time stands still
 
 
-def _fleet_scene(folder: Path) -> Iterator[tuple[str, Sequence[Picture]]]:
+def _fleet_scene(folder: Path) -> Generator[tuple[str, Sequence[Picture]]]:
     """Two weeks after the first chart was fixed. That takes several minutes to play."""
     evidence = Fleet().play(105).read_report()
     yield fleet.write_page(evidence, folder), OF_THE_FLEET
