@@ -52,7 +52,7 @@ OF_THE_DEMO = (
     Picture("page-dark", "/", "#recent", dark=True),
     Picture("workloads-light", "/workloads?show=tested", ".card"),
     Picture("kill", "/kills/{kill}", "#fix"),
-    Picture("phone", "/", "#because", width=390),
+    Picture("phone", "/", "#now", width=390),
     Picture("why", "/why?target=shop/Deployment/search", ".card >> nth=1"),
 )
 OF_THE_FLEET = (
