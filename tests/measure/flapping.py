@@ -26,8 +26,6 @@ from tests.evidence import kills as records
 
 HOUR, DAY = 3600, 86_400
 COUNTER = RequestCounter(SOURCES[0], (), scrape_seconds=15)
-SECONDS = Window(10).end_seconds([COUNTER])
-"""For how long each eviction is counted."""
 SCHEDULES = {
     "every 150 s": 150,
     "every 30 min": 1800,
@@ -63,13 +61,13 @@ def flap(random: Random, end: float) -> list[tuple[float, int]]:
     return sorted((at, 1 + round(random.lognormvariate(2.5, 0.8))) for at in times)
 
 
-def read(bursts: Bursts, at: float, before: float, step: int) -> Timeline:
+def read(bursts: Bursts, at: float, before: float, after: float, step: int) -> Timeline:
     """Return what Prometheus would have of a Service around the kill ``at`` that time."""
     scrape = max(step, COUNTER.scrape_seconds)
-    scrapes = range(-math.floor(before / scrape), math.floor(SECONDS / scrape) + 1)
+    scrapes = range(-math.floor(before / scrape), math.floor(after / scrape) + 1)
     requests = {number * scrape // step: float(_RATE * scrape) for number in scrapes}
     errors: Counter[int] = Counter()
-    for time, count in between(bursts, at - before, at + SECONDS):
+    for time, count in between(bursts, at - before, at + after):
         errors[math.ceil((time - at) / scrape) * scrape // step] += count
     return Timeline(requests, errors)
 
@@ -78,8 +76,14 @@ def between(bursts: Bursts, start: float, end: float) -> Bursts:
     return bursts[bisect_left(bursts, (start, 0)) : bisect_left(bursts, (end, 0))]
 
 
-def judge(services: Mapping[str, Bursts], at: float, victim: str, known: Sequence[Kill]) -> Kill:
-    """Return the record of an eviction, after the ``known`` ones."""
+def judge(
+    services: Mapping[str, Bursts],
+    at: float,
+    victim: str,
+    known: Sequence[Kill],
+    recovery: float = 10,
+) -> Kill:
+    """Return the record of an eviction, after the ``known`` ones. ``recovery`` is in seconds."""
     kill = replace(
         _TEMPLATE, at=_TEMPLATE.at + timedelta(seconds=at), workload=victim, shown=Shown()
     )
@@ -88,20 +92,25 @@ def judge(services: Mapping[str, Bursts], at: float, victim: str, known: Sequenc
     for each in known:
         if (start := (each.at - kill.at).total_seconds()) > -25 * HOUR:  # as in the ledger
             (own if each.workload == victim else other_kills).append((start, start + 10))
-    window = Window(10, own + other_kills)
+    window = Window(recovery, own + other_kills)
+    seconds = window.end_seconds([COUNTER])
     falls: list[Hurt] = []
     for name, bursts in services.items():
-        if not between(bursts, at, at + SECONDS):
+        if not between(bursts, at, at + seconds):
             continue
-        counts = summarize(read(bursts, at, MAX_LOOKBACK_SECONDS, STEP), COUNTER, window, SECONDS)
+        counts = summarize(
+            read(bursts, at, MAX_LOOKBACK_SECONDS, seconds, STEP), COUNTER, window, seconds
+        )
         if has_extra_errors(counts):
-            past = judge_past(read(bursts, at, LOOKBACK_SECONDS, MINUTE), counts, own, other_kills)
+            past = judge_past(
+                read(bursts, at, LOOKBACK_SECONDS, seconds, MINUTE), counts, own, other_kills
+            )
             if not past.is_scheduled:
                 fall = Hurt(name, errors=round(counts.after.errors))
                 falls.append(weigh_fall(fall, counts, past, kill, known))
     others = OtherServices(len(falls))
     bystanders = Bystanders(
-        1, tuple(falls[:MAX_HURT]), counted=len(services), counted_seconds=round(SECONDS)
+        1, tuple(falls[:MAX_HURT]), counted=len(services), counted_seconds=round(seconds)
     )
     shown = Shown(
         checks={victim: _PAGE}, bystanders=bystanders, traffic={victim: Counted(others=others)}

@@ -3,9 +3,7 @@
 import pytest
 
 from chaosd.history.records import Kill
-from chaosd.measure.traffic.count import Window
-from tests.measure import flapping
-from tests.measure.flapping import COUNTER, DAY, HOUR, judge
+from tests.measure.flapping import DAY, HOUR, judge
 
 WEEK = 7 * DAY
 VICTIMS = {"s": "shop/Deployment/stock", "m": "shop/Deployment/mail"}
@@ -33,13 +31,12 @@ def test_weekly_errors(victims: str, errors: str, delay: int, is_blamed: bool) -
     assert bool(others.repeats) is is_blamed
 
 
-def test_a_kill_that_was_counted_too_briefly_rules_out_no_job(monkeypatch):
+def test_a_kill_that_was_counted_too_briefly_rules_out_no_job():
     bursts = [(week * WEEK + 150.0, 48) for week in range(11)]
     known: list[Kill] = []
     for week in range(11):
         victim, recovery = (VICTIMS["m"], 10) if week % 2 else (VICTIMS["s"], 90)
-        monkeypatch.setattr(flapping, "SECONDS", Window(recovery).end_seconds([COUNTER]))
-        known.append(judge({"shop/Deployment/cart": bursts}, week * WEEK, victim, known))
+        known.append(judge({"shop/Deployment/cart": bursts}, week * WEEK, victim, known, recovery))
     others = known[-1].shown.traffic[VICTIMS["s"]].others
     assert (others.failing, others.repeats) == (1, 0)
 

@@ -152,8 +152,8 @@ class BystanderCount:
             widespread += list_widespread_errors((each.before, each.after) for each in surveyed)
             services += surveyed
 
-        found = [*self._find_falls(services, seconds, is_widespread=bool(widespread))]
-        falls = sorted((fall for _, fall in found), key=lambda fall: -fall.errors)
+        service_falls = [*self._find_falls(services, seconds, is_widespread=bool(widespread))]
+        falls = sorted((fall for _, fall in service_falls), key=lambda fall: -fall.errors)
         # Of a workload's Services, the one with the most errors stands for it.
         hurt = {fall.workload: fall for fall in reversed(falls) if fall.workload}.values()
         bystanders = replace(
@@ -164,7 +164,7 @@ class BystanderCount:
         is_strike = not widespread and any(fall.calm >= _STRIKE_CALM_SECONDS for fall in hurt)
         # Errors of most Services withhold the pass even if each has too few for a fall.
         errors = max([fall.errors for fall in falls], widespread, key=len)
-        callers = tuple(_hash_of(service) for service, fall in found if fall.calm)
+        callers = tuple(_hash_of(service) for service, fall in service_falls if fall.calm)
         others = OtherServices(
             len(errors), sum(errors), bool(widespread), is_strike, callers=callers
         )

@@ -35,7 +35,7 @@ _SIGMAS = 5
 _MIN_HOURS = 3
 """A burst at the same minute of so many hours in a row shows a schedule."""
 _MAX_COINCIDENCE = 1 / 100
-"""Those, or one at the same time yesterday, must be at most this likely to be chance."""
+"""Hourly bursts, or yesterday's, show a schedule only if chance is at most this likely."""
 _COMPARED_KILLS = 10
 """With how many of the newest kills of other victims a Service's errors are compared."""
 _WEEK, _SAME_TIME = timedelta(weeks=1), timedelta(minutes=5)

@@ -395,7 +395,7 @@ class RealTraffic:
         return replace(counted, others=others)
 
     def _read_kills(self, workload: str | None = None) -> list[Kill]:
-        """Return the kills that can confirm errors. Without some, chaosd only blames less."""
+        """Like :meth:`_read_all_records`, but without the history if that can't be read."""
         try:
             return self._read_all_records(workload)
         except CallFailed:  # the history can't be read, but the ledger has the newest kills
