@@ -13,7 +13,7 @@ from chaosd.history.answer import newest_kills
 from chaosd.ledger.ledger import Revision, workload_hash
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.traffic import AFTER, Counted, OtherServices
-from tests.measure.backends import EARLIER, FIRST, HEALTH, PAGE, STOCK, Eviction, serve_stories
+from tests.measure.backends import DAY, EARLIER, FIRST, HEALTH, PAGE, STOCK, Eviction, serve_stories
 
 pytestmark = pytest.mark.slow
 
@@ -23,6 +23,8 @@ STORIES = {
     "again": (8, {"shop-cart": [(at + 5, 20) for at in (FIRST, EARLIER, 0)]}),
     "calm": (8, {"shop-cart": []}),
     "idle caller": (8, {"shop-cart-admin": []}),
+    "another fails": (8, {"shop-calm0": [(5, 20)]}),
+    "both fail": (8, {"shop-calm0": [(5, 20)], "shop-cart": [(5 - DAY, 4), (5, 20)]}),
     "caller down": (8, {"shop-cart": [(-1500, 4000)]}),
 }
 
@@ -90,6 +92,30 @@ def test_a_lucky_eviction_before_the_fix_changes_nothing(retest):
 def test_after_a_confirmed_fix_the_caller_may_be_idle(retest):
     eviction = retest("idle caller")
     eviction.add(-3000, CALM_KILL)
+    assert not has_idle_caller(eviction)
+
+
+@pytest.mark.parametrize("repeats", [0, 3])
+def test_a_calm_eviction_that_confirms_no_fix_keeps_the_wait(retest, repeats):
+    eviction = retest("idle caller", repeats)
+    eviction.add(-3000, replace(CALM_KILL, checks={}))
+    assert has_idle_caller(eviction)
+    assert not follow(eviction).fixed
+
+
+@pytest.mark.parametrize("story", ["another fails", "both fail"])
+def test_another_services_errors_dont_end_the_wait_for_a_caller(retest, failure, story):
+    [cart] = failure.traffic[STOCK].others.callers
+    awaited = follow(retest(story, repeats=0)).failed_callers
+    assert (len(awaited), cart in awaited) == (2, True)
+
+
+def test_a_calm_eviction_ends_the_wait_for_what_may_have_been_chance(retest):
+    eviction = retest("calm")
+    others = OtherServices(1, 48, is_strike=True, callers=("gone",))
+    strike = replace(CALM_KILL, traffic={STOCK: Counted(others=others)})
+    eviction.add(-3000, strike, revision=BROKEN)
+    eviction.add(-2000, CALM_KILL, revision=BROKEN)
     assert not has_idle_caller(eviction)
 
 

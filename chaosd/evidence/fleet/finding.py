@@ -21,9 +21,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.checks.additional import AdditionalCheck, Effect
+from chaosd.evidence.checks.other_services import OtherServicesCheck
 from chaosd.evidence.coverage import Basis, BlindSpotKind
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.weakness_table import (
+    FAILS_CALLERS,
     IGNORES_SIGTERM,
     KEEPS_FAILING,
     NOT_SERVED,
@@ -82,6 +84,14 @@ class Finding(Struct, frozen=True):
             if not (is_repeated and check.is_cleared_by(main, witnessed)):
                 inherited.append(check)
         return *inherited[:_MAX_INHERITED], *own
+
+    @property
+    def failed_callers(self) -> set[str]:
+        """The hashes of the other Services whose errors are part of the finding."""
+        is_about_callers = self.code == FAILS_CALLERS
+        checks = self.assessment.checks.additional if is_about_callers else self.failed_checks
+        failed = (check.others for check in checks if isinstance(check, OtherServicesCheck))
+        return {caller for others in failed for caller in others.callers}
 
     @property
     def may_be_chance(self) -> bool:

@@ -32,7 +32,13 @@ from chaosd.evidence.fleet.obstacles import Unjudged, why_unjudged
 from chaosd.evidence.fleet.recent_assessments import RecentAssessments
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.tested_container import Tested
-from chaosd.evidence.weakness_table import BALANCER_LAGS, NOT_SERVED, Explains, facts_of_weakness
+from chaosd.evidence.weakness_table import (
+    BALANCER_LAGS,
+    FAILS_CALLERS,
+    NOT_SERVED,
+    Explains,
+    facts_of_weakness,
+)
 from chaosd.evidence.wording.long_form import describe_failure
 from chaosd.evidence.workload_assessment import WorkloadAssessment, by_setup
 from chaosd.history.records import Kill
@@ -150,6 +156,8 @@ class Progress:
         self.withdrawn_kinds: set[FailureKind] = set()
         """The kinds whose last failure was withdrawn, whether or not a pass has followed."""
         self._unknown: dict[str, str] = {}
+        self._callers_since_calm: set[str] = set()
+        """The ``failed_callers`` of all findings since the last calm kill, even replaced ones."""
         self._setup_result = ServiceStatus.UNTESTED
         """The status that the present setup has earned, apart from any findings."""
         self._passed_kinds: set[FailureKind] = set()
@@ -244,6 +252,16 @@ class Progress:
         return any(finding.may_be_withdrawn for finding in findings)
 
     @property
+    def failed_callers(self) -> set[str]:
+        """The hashes of the Services whose errors a retest has yet to rule out."""
+        findings = (self._open | self._unconfirmed).values()
+        # A weakness that explains a failure stays open even after a calm kill. If its own errors
+        # may have been chance, that kill has still ended the wait for their Services.
+        causes = {code for finding in findings for code in finding.explained_by}
+        awaited = (it for it in findings if not (it.may_be_chance and it.code in causes))
+        return self._callers_since_calm.union(*(finding.failed_callers for finding in awaited))
+
+    @property
     def status(self) -> ServiceStatus:
         """The workload's status. Any finding that isn't settled outranks a pass."""
         certain, doubted = self._split_open()
@@ -282,6 +300,7 @@ class Progress:
     def _withdraw(self) -> None:
         """Replay the next ``chaosd forgive``: withdraw failures, and their kills' weaknesses."""
         at = datetime.fromtimestamp(self._withdrawals.pop(0), UTC)
+        self._callers_since_calm = set()
         for findings in (self._open, self._unconfirmed):
             for key, finding in [*findings.items()]:
                 if finding.may_be_withdrawn:
@@ -320,8 +339,11 @@ class Progress:
                 if finding.code not in self._open
                 or finding.facts.explains is not Explains.FAILURES_AT_STOP
             ]
+        if FAILS_CALLERS in assessment.shown.passed:
+            self._callers_since_calm = set()
         for finding in findings:
             self._open_finding(finding)
+            self._callers_since_calm |= finding.failed_callers
         self._unknown |= assessment.shown.unknown
         self._update_status(assessment)
 

@@ -12,12 +12,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import timedelta
 
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.other_services import find_other_services, is_callers_fault
+from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.records import Kill
 from chaosd.history.revision import has_same_setup
-from chaosd.ledger.ledger import Intent, Revision
+from chaosd.ledger.ledger import Intent
 from chaosd.ledger.traffic import Counted
 from chaosd.measure.traffic.count import MAX_LOOKBACK_SECONDS
 from chaosd.measure.traffic.other_kills import MAY_HAVE_HIT, is_under_way
@@ -101,35 +101,14 @@ def list_alike(kill: Kill, others: Iterable[Kill], withdrawals: Sequence[int]) -
 
 
 def list_failed_callers(kill: Kill, others: Iterable[Kill], withdrawals: Sequence[int]) -> set[str]:
-    """Return the hashes of the Services whose errors are an open finding of this victim.
+    """Return the hashes of the Services whose errors are a finding of this victim, not yet fixed.
 
     Kills with another setup count too, because this one may be the test of a fix.
     """
-    test = _identify_test(kill)
-    alike = [other for other in others if _identify_test(other) == test and other.at < kill.at]
-    callers: set[str] = set()
-    calm_revisions: set[Revision] = set()
-    for earlier in sorted(alike, key=lambda other: other.at, reverse=True):
-        if _has_lapsed(earlier, kill, withdrawals):
-            break
-        counted = find_other_services(earlier.shown, earlier.workload)
-        if counted is None or (counted.failing and is_callers_fault(earlier.shown, kill.workload)):
-            continue
-        if not (counted.failing or counted.has_idle_caller):
-            calm_revisions.add(earlier.revision)
-        elif counted.repeats:
-            if not any(_was_fix(earlier.revision, calm, kill.revision) for calm in calm_revisions):
-                callers.update(counted.callers)
-        # What may have been chance is settled by any calm kill.
-        elif counted.is_strike and not calm_revisions:
-            callers.update(counted.callers)
-    return callers
-
-
-def _was_fix(failed: Revision, calm: Revision, now: Revision) -> bool:
-    """Whether a calm kill has confirmed a change that is still in place. Else it may be luck."""
-    is_rolled_back = has_same_setup(failed, now) and not has_same_setup(failed, calm)
-    return calm != failed and not is_rolled_back
+    earlier = (other for other in others if other.at < kill.at)
+    # Forgiving ends the wait for a Service that is gone, even if it can't withdraw the finding.
+    counting = (other for other in earlier if not _has_lapsed(other, kill, withdrawals))
+    return Progress.of_kills(kill.workload, counting, kill.at, kill.revision).failed_callers
 
 
 def _has_lapsed(earlier: Kill, kill: Kill, withdrawals: Sequence[int]) -> bool:
