@@ -137,8 +137,9 @@ def find_names(reads: ClusterClient, rules: Filter) -> Iterator[WorkloadKey]:
 class SharedSurvey:
     """Surveys for all ``policies`` when the first asks, and keeps their candidates.
 
-    Without ``policies``, it serves those of the configuration. If the candidates need more than
-    ``max_bytes``, each policy gets a survey of its own, which keeps nothing.
+    Each of the ``policies`` should ask once. Without them, it serves those of the configuration, as
+    often as they ask. If the candidates need more than ``max_bytes``, each policy gets a survey of
+    its own, which keeps nothing.
     """
 
     def __init__(
@@ -157,8 +158,10 @@ class SharedSurvey:
     def candidates(self, scope: Scope) -> Iterator[Candidate]:
         """All candidates of the scope's policy. Raises CallFailed after those that were found."""
         policy = scope.policy
+        # A single policy has nobody to keep its candidates for.
+        is_alone = list(self._policies or ()) == [policy]
         while policy not in self._candidates:
-            if self._free_bytes < 0:
+            if is_alone or self._free_bytes < 0:
                 yield from (candidate for _, candidate in self._run([scope]))
                 return
             peers = self._find_peers(scope)

@@ -272,6 +272,20 @@ def test_policies_that_agree_about_a_workload_keep_one_candidate():
     assert (len(kept), len(set(map(id, kept)))) == (12, 6)
 
 
+def test_a_single_policy_gets_its_candidates_as_they_arrive():
+    only = policy()
+    scene, leader = still(partial(teams, deployments=3), only)
+    found = []
+
+    def run(scopes):
+        for each in Survey(ClusterClient(leader.connection.api), [*map(Filter, scopes)], {}):
+            found.append(each)
+            yield each
+
+    candidates = SharedSurvey(run, [only]).candidates(Scope(scene.configuration, only, scene.now()))
+    assert [len(found) for _ in candidates] == [1, 2, 3]
+
+
 @pytest.mark.parametrize(("max_bytes", "surveys"), [(100_000, [3]), (2_000, [3, 1, 1, 1])])
 def test_what_is_too_large_to_keep_is_surveyed_for_each_policy(max_bytes, surveys):
     policies = [policy(f"p{least}", select=Select(min_replicas=least)) for least in (2, 3, 4)]
