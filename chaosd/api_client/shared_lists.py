@@ -44,6 +44,7 @@ _MAX_BYTES = 48 * 1024**2
 _FULL_PAGE_BYTES = 4 * 1024**2
 """A tenant's objects can have a megabyte each, and take next to nothing in a list."""
 _OWN_TOKEN = "listed:"
+"""Begins a ``continue`` token. The number of a listing follows, and then the position in it."""
 
 
 class Subject(NamedTuple):
@@ -88,6 +89,7 @@ class SharedLists:
         self._cheap = cheap
         self._may_list_all = may_list_all
         self._demands: dict[Subject, _Demand] = {}
+        self._listings: list[Listing] = []
         self._size = 0
         self._lock = Lock()
         self._last_selected: tuple[object, Sequence[int]] = None, ()
@@ -103,29 +105,35 @@ class SharedLists:
         Raises the API server's 404 for a kind that the cluster doesn't have.
         """
         selection = parse_selection(query.get("labelSelector", ""), query.get("fieldSelector", ""))
-        token = query.get("continue", _OWN_TOKEN)
-        if subject.resource not in _SHARED or selection is None or not token.startswith(_OWN_TOKEN):
+        if subject.resource not in _SHARED or selection is None:
+            return None
+        token = query.get("continue")
+        if token and not token.startswith(_OWN_TOKEN):
             return None
         with self._lock:
+            # Stay with the listing of the first page: in a newer one, the positions have shifted.
+            if token:
+                number, start = map(int, token.removeprefix(_OWN_TOKEN).split(":"))
+                return self._page(self._listings[number], subject, selection, query, start)
             listing = self._find_listing(subject, selection)
             if listing is None:
                 return None
             if subject.name:
                 position = listing.find(subject.namespace, subject.name)
                 return None if position is None else listing.body(position)  # it may be new
-            return self._page(listing, subject.namespace, selection, query)
+            return self._page(listing, subject, selection, query, 0)
 
     def _page(
         self,
         listing: Listing,
-        namespace: str | None,
+        subject: Subject,
         selection: Selection,
         query: Mapping[str, str],
+        start: int,
     ) -> bytes:
-        if self._last_selected[0] != (key := (listing, namespace, selection)):
-            self._last_selected = key, listing.select(namespace, selection)
+        if self._last_selected[0] != (key := (listing, subject.namespace, selection)):
+            self._last_selected = key, listing.select(subject.namespace, selection)
         positions = self._last_selected[1]
-        start = int(query.get("continue", "0").removeprefix(_OWN_TOKEN))
         items, size = [], 0
         for position in positions[start : start + int(query.get("limit", len(positions)))]:
             items.append(msgspec.Raw(listing.body(position)))
@@ -133,7 +141,9 @@ class SharedLists:
             if size > _FULL_PAGE_BYTES:
                 break
         end = start + len(items)
-        metadata = {"continue": f"{_OWN_TOKEN}{end}"} if end < len(positions) else {}
+        metadata = {}
+        if end < len(positions):
+            metadata["continue"] = f"{_OWN_TOKEN}{self._listings.index(listing)}:{end}"
         return msgspec.json.encode({"metadata": metadata, "items": items})
 
     def _find_listing(self, subject: Subject, selection: Selection) -> Listing | None:
@@ -181,4 +191,5 @@ class SharedLists:
             demand.failure = copy(error)
             return
         self._size += listing.size
+        self._listings.append(listing)
         demand.listing = listing

@@ -160,3 +160,15 @@ def test_a_page_of_large_objects_is_short() -> None:
     assert not lab.requests()
     assert max(map(len, pages)) < 20
     assert [*chain(*pages)] == [name for _, name in sorted(lab.cluster.keys("pods"))]
+
+
+def test_a_list_goes_on_where_it_was_although_a_newer_one_has_come() -> None:
+    lab = lab_with(20)
+    api = sharing(lab)
+    for number in range(4):
+        list(api.pages(PODS, f"empty-{number}", Object))
+    pages = api.pages(PODS, None, Object, limit=7)
+    first = next(pages)
+    lab.cluster.remove("pods", "ns-0", "pod-0")
+    read_pods(api, range(1, 7))
+    assert len({pod.name for pod in chain(first, *pages)}) == 20
