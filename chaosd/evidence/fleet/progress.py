@@ -255,8 +255,8 @@ class Progress:
     def failed_callers(self) -> set[str]:
         """The hashes of the Services whose errors a retest has yet to rule out."""
         findings = (self._open | self._unconfirmed).values()
-        # A weakness that explains a failure stays open even after a calm kill. If its own errors
-        # may have been chance, that kill has still ended the wait for their Services.
+        # A weakness that explains a failure stays open even after a calm kill. If its errors may be
+        # chance, leave it out: `_callers_since_calm` has its Services, but only until such a kill.
         causes = {code for finding in findings for code in finding.explained_by}
         awaited = (it for it in findings if not (it.may_be_chance and it.code in causes))
         return self._callers_since_calm.union(*(finding.failed_callers for finding in awaited))
