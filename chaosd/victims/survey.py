@@ -137,9 +137,8 @@ def find_names(reads: ClusterClient, rules: Filter) -> Iterator[WorkloadKey]:
 class SharedSurvey:
     """Surveys for all ``policies`` when the first asks, and keeps their candidates.
 
-    Each of the ``policies`` should ask once. Without them, it serves those of the configuration, as
-    often as they ask. If the candidates need more than ``max_bytes``, each policy gets a survey of
-    its own, which keeps nothing.
+    Without ``policies``, it serves those of the configuration. It keeps nothing if ``policies`` has
+    only one, or if the candidates need more than ``max_bytes``. Each call then surveys again.
     """
 
     def __init__(
