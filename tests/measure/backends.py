@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import timedelta
-from pathlib import Path
 from typing import Any
 
 from msgspec.structs import replace
@@ -15,7 +14,7 @@ from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, 
 from chaosd.ledger.traffic import Counted, OtherServices
 from tests.measure.traffic_shop import Shop
 from tests.support.scenes.scene import only
-from tests.tools.monitoring.prometheus import Prometheus
+from tests.support.traffic import KILLED
 
 HOUR, DAY = 3600, 86_400
 FIRST, EARLIER = -4 * HOUR - 1900, -2 * HOUR - 900
@@ -29,34 +28,29 @@ type Stories = Mapping[str, tuple[float, Mapping[str, Sequence[tuple[int, int]]]
 """The requests a second, and from when and for how many seconds each Service fails them all."""
 
 
-def _scrapes(stories: Stories, killed: float) -> Iterator[str]:
-    times = [*range(-DAY - 600, -2400, 60), *range(-2400, 2400, 15)]
+def write_scrapes(stories: Stories) -> Iterator[str]:
+    """Yield a day of each story, as if those were clusters."""
+    times = [*range(-DAY - 600, -2400, 60), *range(-2400, 300, 15)]
     for story, (rate, services) in stories.items():
-        yield from (f'up{{story="{story}"}} 1 {killed + at:.0f}' for at in times)
+        yield from (f'up{{story="{story}"}} 1 {KILLED + at}' for at in times)
         for name, spans in (CALM | services).items():
             labels = f'story="{story}",service="{name}-80@kubernetes"'
-            for at in times if spans else times[-400:]:
+            for at in times if spans else times[-260:]:
                 errors = int(sum(rate * min(length, max(0, at - start)) for start, length in spans))
                 for code, total in ((200, int(rate * (at - times[0])) - errors), (502, errors)):
                     if total:
                         series = f'traefik_service_requests_total{{code="{code}",{labels}}}'
-                        yield f"{series} {total} {killed + at:.0f}"
-
-
-def serve_stories(stories: Stories, killed: float, folder: Path) -> Prometheus:
-    """Return a Prometheus with a day of each story, as if those were clusters."""
-    (folder / "samples").write_text("\n".join([*_scrapes(stories, killed), "# EOF\n"]))
-    return Prometheus(folder, folder / "samples")
+                        yield f"{series} {total} {KILLED + at}"
 
 
 class Eviction:
     """An eviction in which chaosd's own requests were answered, and whose counts are due."""
 
     def __init__(
-        self, url: str, killed: float, story: str, check: ServiceCheck = PAGE, victim: str = "stock"
+        self, url: str, story: str, check: ServiceCheck = PAGE, victim: str = "stock"
     ) -> None:
         server = Server(url=url, alerts="none", cluster_labels=f'story="{story}"')
-        self.shop = Shop(server, killed, victim, ["cart", *(name[5:] for name in CALM)])
+        self.shop = Shop(server, victim, ["cart", *(name[5:] for name in CALM)])
         self.context = self.shop.process.context
         first = only(self.shop.scene)
         self._id = first.id

@@ -1,13 +1,12 @@
 """Errors that only look like a schedule excuse no backend, and those of chance blame none."""
 
-import time
 from collections.abc import Iterator
 
 import pytest
 
 from chaosd.evidence.assessment import assess_intent
 from chaosd.ledger.shown import Bystanders, Hurt, Shown
-from chaosd.ledger.traffic import AFTER, Counted, OtherServices
+from chaosd.ledger.traffic import Counted, OtherServices
 from tests.measure.backends import (
     CALM,
     CART,
@@ -17,8 +16,9 @@ from tests.measure.backends import (
     HOUR,
     MAIL,
     Eviction,
-    serve_stories,
+    write_scrapes,
 )
+from tests.support.traffic import serve_scrapes
 
 pytestmark = pytest.mark.slow
 
@@ -34,22 +34,17 @@ STORIES = {
 
 
 @pytest.fixture(scope="module")
-def killed() -> float:
-    return time.time() - AFTER - 30
+def url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    with serve_scrapes(write_scrapes(STORIES), tmp_path_factory.mktemp("stories")) as url:
+        yield url
 
 
-@pytest.fixture(scope="module")
-def url(tmp_path_factory: pytest.TempPathFactory, killed: float) -> Iterator[str]:
-    with serve_stories(STORIES, killed, tmp_path_factory.mktemp("stories")) as prometheus:
-        yield prometheus.url
+def test_one_outage_earlier_today_is_no_hourly_job(url):
+    assert assess_intent(Eviction(url, "outage").count()).outcome == "recovered"
 
 
-def test_one_outage_earlier_today_is_no_hourly_job(url, killed):
-    assert assess_intent(Eviction(url, killed, "outage").count()).outcome == "recovered"
-
-
-def test_a_gateway_that_stalls_in_every_victims_kill_blames_none(url, killed):
-    eviction = Eviction(url, killed, "always stalls", HEALTH)
+def test_a_gateway_that_stalls_in_every_victims_kill_blames_none(url):
+    eviction = Eviction(url, "always stalls", HEALTH)
     eviction.add_strikes(is_widespread=True)
     eviction.add_other_victim(-20 * HOUR)  # calm, because the stalls began later
     names = (CART, *(f"shop/Deployment/{name[5:]}" for name in CALM))
@@ -63,16 +58,16 @@ def test_a_gateway_that_stalls_in_every_victims_kill_blames_none(url, killed):
 
 
 @pytest.mark.parametrize(("story", "outcome"), [("again", "failed"), ("quiet", "recovered")])
-def test_a_caller_too_quiet_to_clear_its_backend_cant_blame_it(url, killed, story, outcome):
-    eviction = Eviction(url, killed, story, HEALTH)
+def test_a_caller_too_quiet_to_clear_its_backend_cant_blame_it(url, story, outcome):
+    eviction = Eviction(url, story, HEALTH)
     eviction.add_strikes()
     eviction.add_other_victim()
     assert assess_intent(eviction.count()).outcome == outcome
 
 
-def with_rollout_as_caller(url: str, killed: float, story: str) -> Eviction:
+def with_rollout_as_caller(url: str, story: str) -> Eviction:
     """An eviction in which ``cart`` is an Argo Rollout, which failed in the two before."""
-    eviction = Eviction(url, killed, story, HEALTH)
+    eviction = Eviction(url, story, HEALTH)
     cluster, run_queries = eviction.shop.scene.cluster, eviction.shop.run_queries
 
     # Only just before the count, or the sandbox's controller would take the pods back.
@@ -93,7 +88,7 @@ def with_rollout_as_caller(url: str, killed: float, story: str) -> Eviction:
 
 
 @pytest.mark.parametrize(("fails_in_any", "outcome"), [(False, "failed"), (True, "recovered")])
-def test_a_rollout_that_fails_in_any_kill_blames_nobody(url, killed, fails_in_any, outcome):
-    eviction = with_rollout_as_caller(url, killed, "again")
+def test_a_rollout_that_fails_in_any_kill_blames_nobody(url, fails_in_any, outcome):
+    eviction = with_rollout_as_caller(url, "again")
     eviction.add_other_victim(-1500, *[Hurt("shop/Rollout/cart", errors=48)] * fails_in_any)
     assert assess_intent(eviction.count()).outcome == outcome

@@ -4,7 +4,6 @@ One Prometheus has a day of each story, as if those were clusters. The victim is
 ``cart`` calls it.
 """
 
-import time
 from collections.abc import Iterator
 from urllib.request import urlopen
 
@@ -23,7 +22,7 @@ from chaosd.evidence.wording.account import tell_intent
 from chaosd.evidence.wording.long_form import describe_measurement
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Bystanders, Hurt, Shown
-from chaosd.ledger.traffic import AFTER, Counted, OtherServices
+from chaosd.ledger.traffic import Counted, OtherServices
 from chaosd.measure.traffic.victim_errors import RealTraffic
 from tests.evidence.outputs import record_of
 from tests.measure.backends import (
@@ -40,8 +39,7 @@ from tests.measure.backends import (
 )
 from tests.measure.traffic_shop import Shop
 from tests.support import scenarios
-from tests.support.traffic import counted
-from tests.tools.monitoring.prometheus import Prometheus
+from tests.support.traffic import KILLED, counted, serve_scrapes
 from tests.victims.etcd.stub import Request, Stub, http
 
 pytestmark = pytest.mark.slow
@@ -66,34 +64,27 @@ STORIES: dict[str, dict[str, tuple[int, ...]]] = {
 """When each Service fails all its requests for 6 s, in seconds since the kill."""
 
 
-def scrapes(killed: float) -> Iterator[str]:
+def scrapes() -> Iterator[str]:
     for story, services in STORIES.items():
-        end = 20 if story == "unscraped" else 2400
+        end = 20 if story == "unscraped" else 300
         times = [*range(-DAY - 600, -2400, 60), *range(-2400, end, 15)]
-        yield from (f'up{{story="{story}"}} 1 {killed + at:.0f}' for at in times)
+        yield from (f'up{{story="{story}"}} 1 {KILLED + at}' for at in times)
         for name, bursts in (CALM | services).items():
             labels = f'story="{story}",service="{name}-80@kubernetes"'
-            for at in times if bursts else times[-400:]:
+            for at in times if bursts else times[-260:]:
                 errors = sum(8 * min(6, max(0, at - start - 5)) for start in bursts)
                 errors = min(2, errors) if story == "a little everywhere" else errors
                 requests = 1 if story == "idle" else 8 * (at - times[0])
                 for code, total in ((200, requests - errors), (502, errors)):
                     if total:
                         series = f'traefik_service_requests_total{{code="{code}",{labels}}}'
-                        yield f"{series} {total} {killed + at:.0f}"
+                        yield f"{series} {total} {KILLED + at}"
 
 
 @pytest.fixture(scope="module")
-def killed() -> float:
-    return time.time() - AFTER - 30
-
-
-@pytest.fixture(scope="module")
-def url(tmp_path_factory: pytest.TempPathFactory, killed: float) -> Iterator[str]:
-    folder = tmp_path_factory.mktemp("backends")
-    (folder / "samples").write_text("\n".join([*scrapes(killed), "# EOF\n"]))
-    with Prometheus(folder, folder / "samples") as prometheus:
-        yield prometheus.url
+def url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    with serve_scrapes(scrapes(), tmp_path_factory.mktemp("backends")) as url:
+        yield url
 
 
 def codes_of(intent: Intent) -> list[str]:
@@ -115,8 +106,8 @@ def codes_of(intent: Intent) -> list[str]:
         ("unscraped", "unmeasured"),
     ],
 )
-def test_a_pass_needs_calm_counts_of_the_other_services(url, killed, story, outcome):
-    eviction = Eviction(url, killed, story)
+def test_a_pass_needs_calm_counts_of_the_other_services(url, story, outcome):
+    eviction = Eviction(url, story)
     assert not is_complete(eviction.intent, eviction.context.clock.now())
     intent = eviction.count()
     assert assess_intent(intent).outcome == outcome
@@ -126,22 +117,22 @@ def test_a_pass_needs_calm_counts_of_the_other_services(url, killed, story, outc
 
 
 @pytest.mark.parametrize(("story", "seconds"), [("daily", -DAY), ("after another", -200)])
-def test_errors_in_an_earlier_kill_excuse_none_in_this_one(url, killed, story, seconds):
-    eviction = Eviction(url, killed, story)
+def test_errors_in_an_earlier_kill_excuse_none_in_this_one(url, story, seconds):
+    eviction = Eviction(url, story)
     eviction.add_other_victim(seconds)
     assert assess_intent(eviction.count()).outcome == "recovered"
 
 
 @pytest.mark.parametrize("story", ["calm", "idle"])
-def test_only_a_gateway_with_requests_shows_that_callers_no_longer_fail(url, killed, story):
-    intent = Eviction(url, killed, story).count()
+def test_only_a_gateway_with_requests_shows_that_callers_no_longer_fail(url, story):
+    intent = Eviction(url, story).count()
     shown = with_traffic_findings(intent.shown, STOCK)
     assert (FAILS_CALLERS in shown.passed) is (story == "calm")
     assert assess_intent(intent).outcome == "survived"
 
 
-def test_the_first_strike_says_whose_users_failed_and_what_to_try(url, killed):
-    intent = Eviction(url, killed, "once", HEALTH).count()
+def test_the_first_strike_says_whose_users_failed_and_what_to_try(url):
+    intent = Eviction(url, "once", HEALTH).count()
     account = tell_intent(intent)
     assert account.word == "recovered"
     assert f"Users of {CART} got 48 errors, which may be chance" in account.cost
@@ -149,8 +140,8 @@ def test_the_first_strike_says_whose_users_failed_and_what_to_try(url, killed):
     assert assess_intent(intent).workloads[STOCK].may_be_chance(FAILS_CALLERS)
 
 
-def test_a_repeat_fails_the_backend_and_is_its_only_finding(url, killed):
-    eviction = Eviction(url, killed, "again", HEALTH)
+def test_a_repeat_fails_the_backend_and_is_its_only_finding(url):
+    eviction = Eviction(url, "again", HEALTH)
     eviction.add_strikes()
     eviction.add_other_victim()
     intent = eviction.count()
@@ -162,8 +153,8 @@ def test_a_repeat_fails_the_backend_and_is_its_only_finding(url, killed):
     assert (codes_of(intent), eviction.list_weak_bystanders()) == ([FAILS_CALLERS], [])
 
 
-def test_events_and_metrics_have_that_result_without_the_callers_name(url, killed):
-    eviction = Eviction(url, killed, "elsewhere", HEALTH)
+def test_events_and_metrics_have_that_result_without_the_callers_name(url):
+    eviction = Eviction(url, "elsewhere", HEALTH)
     cluster = eviction.shop.scene.cluster
     scenarios.deployment(cluster, "site", "cart", 1)
     scenarios.endpoints(cluster, "site", "cart")
@@ -183,8 +174,8 @@ def test_events_and_metrics_have_that_result_without_the_callers_name(url, kille
     )
 
 
-def test_if_the_backends_page_kept_answering_the_caller_needs_the_fix(url, killed):
-    eviction = Eviction(url, killed, "again")
+def test_if_the_backends_page_kept_answering_the_caller_needs_the_fix(url):
+    eviction = Eviction(url, "again")
     eviction.add_strikes()
     eviction.add_other_victim()
     intent = eviction.count()
@@ -202,10 +193,8 @@ def restart_caller(eviction: Eviction) -> None:
 @pytest.mark.parametrize(
     "doubt", ["flaps", "no other victim", "fails in any kill", "rollout", "other kill", "stall"]
 )
-def test_errors_that_may_have_another_cause_only_withhold_the_pass(url, killed, doubt):
-    eviction = Eviction(
-        url, killed, {"flaps": "flaps", "stall": "stalls"}.get(doubt, "again"), HEALTH
-    )
+def test_errors_that_may_have_another_cause_only_withhold_the_pass(url, doubt):
+    eviction = Eviction(url, {"flaps": "flaps", "stall": "stalls"}.get(doubt, "again"), HEALTH)
     eviction.add_strikes(calm=1300 if doubt == "flaps" else 4 * HOUR)
     if doubt == "fails in any kill":
         eviction.add_other_victim(-1500, Hurt(CART, errors=48))
@@ -218,16 +207,16 @@ def test_errors_that_may_have_another_cause_only_withhold_the_pass(url, killed, 
     assert eviction.list_weak_bystanders() == []
 
 
-def test_errors_beside_another_kill_still_say_whose_users_failed(url, killed):
-    eviction = Eviction(url, killed, "once", HEALTH)
+def test_errors_beside_another_kill_still_say_whose_users_failed(url):
+    eviction = Eviction(url, "once", HEALTH)
     eviction.add_other_victim(3)
     intent = eviction.count()
     assert f"Users of {CART} got 48 errors" in tell_intent(intent).cost
     assert not codes_of(intent)
 
 
-def test_two_evictions_blame_nobody_even_after_a_calm_day(url, killed):
-    eviction = Eviction(url, killed, "twice", HEALTH)
+def test_two_evictions_blame_nobody_even_after_a_calm_day(url):
+    eviction = Eviction(url, "twice", HEALTH)
     eviction.add_strikes(calm=DAY, times=(EARLIER,))
     eviction.add_other_victim()
     assert assess_intent(eviction.count()).outcome == "recovered"
@@ -235,9 +224,9 @@ def test_two_evictions_blame_nobody_even_after_a_calm_day(url, killed):
 
 @pytest.mark.parametrize(("is_widespread", "outcome"), [(False, "recovered"), (True, "failed")])
 def test_errors_in_another_victims_kill_end_the_calm_unless_most_had_them(
-    url, killed, is_widespread, outcome
+    url, is_widespread, outcome
 ):
-    eviction = Eviction(url, killed, "incident", HEALTH)
+    eviction = Eviction(url, "incident", HEALTH)
     eviction.add_strikes()
     eviction.add_other_victim()
     traffic = {MAIL: Counted(others=OtherServices(1, 48, is_widespread))}
@@ -245,8 +234,8 @@ def test_errors_in_another_victims_kill_end_the_calm_unless_most_had_them(
     assert assess_intent(eviction.count()).outcome == outcome
 
 
-def test_a_stall_in_the_only_other_kill_shows_no_schedule(url, killed):
-    eviction = Eviction(url, killed, "incident", HEALTH)
+def test_a_stall_in_the_only_other_kill_shows_no_schedule(url):
+    eviction = Eviction(url, "incident", HEALTH)
     eviction.add_strikes()
     stalled = Shown(
         bystanders=Bystanders(6, (Hurt(CART, errors=48),), counted=6),
@@ -256,14 +245,14 @@ def test_a_stall_in_the_only_other_kill_shows_no_schedule(url, killed):
     assert codes_of(eviction.count()) == [FAILS_CALLERS]
 
 
-def test_failures_of_chaosds_own_requests_need_no_other_victim(url, killed):
-    eviction = Eviction(url, killed, "again", replace(HEALTH, failed=2))
+def test_failures_of_chaosds_own_requests_need_no_other_victim(url):
+    eviction = Eviction(url, "again", replace(HEALTH, failed=2))
     eviction.add_strikes()
     assert assess_intent(eviction.count()).outcome == "failed"
 
 
-def test_a_backend_that_all_services_call_fails_when_that_repeats(url, killed):
-    eviction = Eviction(url, killed, "stalls")
+def test_a_backend_that_all_services_call_fails_when_that_repeats(url):
+    eviction = Eviction(url, "stalls")
     eviction.add_strikes(is_widespread=True)
     eviction.add_other_victim()
     assert assess_intent(eviction.count()).outcome == "failed"
@@ -273,10 +262,8 @@ def test_a_backend_that_all_services_call_fails_when_that_repeats(url, killed):
 @pytest.mark.parametrize(
     ("was_widespread", "outcome"), [(None, "unmeasured"), (False, "unmeasured"), (True, "failed")]
 )
-def test_a_stall_of_the_gateway_is_no_strike_unless_it_repeats(
-    url, killed, was_widespread, outcome
-):
-    eviction = Eviction(url, killed, "stalls", victim="web")
+def test_a_stall_of_the_gateway_is_no_strike_unless_it_repeats(url, was_widespread, outcome):
+    eviction = Eviction(url, "stalls", victim="web")
     if was_widespread is not None:
         harm = replace(counted(30), is_widespread=was_widespread)
         eviction.add(EARLIER, Shown(traffic={eviction.intent.workload: harm}))
@@ -285,8 +272,8 @@ def test_a_stall_of_the_gateway_is_no_strike_unless_it_repeats(
     assert bool(codes_of(intent)) is (outcome == "failed")
 
 
-def test_the_next_leader_counts_without_the_pods_that_the_last_one_read(url, killed):
-    eviction = Eviction(url, killed, "once")
+def test_the_next_leader_counts_without_the_pods_that_the_last_one_read(url):
+    eviction = Eviction(url, "once")
     shop = eviction.shop
     eviction.context.showed(eviction.intent.id, Shown(bystanders=Bystanders(why="restarted")))
     shop.traffic.count_due()
@@ -297,7 +284,7 @@ def test_the_next_leader_counts_without_the_pods_that_the_last_one_read(url, kil
 
 
 @pytest.mark.parametrize("failing_query", ["sum+by+%28exported", "resets", "%3A5s%5D", "%3A60s%5D"])
-def test_no_failed_query_is_swallowed(url, killed, failing_query):
+def test_no_failed_query_is_swallowed(url, failing_query):
     failures = [http(b"no healthy upstream", 503)]
 
     def forward(request: Request) -> bytes:
@@ -307,15 +294,15 @@ def test_no_failed_query_is_swallowed(url, killed, failing_query):
             return http(response.read())
 
     with Stub(forward) as stub:
-        eviction = Eviction(stub.url, killed, "once")
+        eviction = Eviction(stub.url, "once")
         assert assess_intent(eviction.count()).outcome == "unmeasured"
         eviction.shop.scene.run(16)
         eviction.shop.run_queries()
     assert assess_intent(eviction.intent).outcome == "recovered"
 
 
-def test_a_crash_excuses_the_errors_until_its_recovery(url, killed):
+def test_a_crash_excuses_the_errors_until_its_recovery(url):
     server = Server(url=url, alerts="none", cluster_labels='story="once"')
-    bystanders = Shop(server, killed, "stock", ["cart"], action=Action.CRASH).count().bystanders
+    bystanders = Shop(server, "stock", ["cart"], action=Action.CRASH).count().bystanders
     assert bystanders is not None
     assert (bystanders.counted, bystanders.hurt) == (6, ())

@@ -1,6 +1,5 @@
 """Only the Services that failed in a backend's evictions can confirm its fix."""
 
-import time
 from datetime import timedelta
 
 import pytest
@@ -12,8 +11,9 @@ from chaosd.evidence.weakness_table import FAILS_CALLERS
 from chaosd.history.answer import newest_kills
 from chaosd.ledger.ledger import Revision, workload_hash
 from chaosd.ledger.shown import Shown
-from chaosd.ledger.traffic import AFTER, Counted, OtherServices
-from tests.measure.backends import DAY, EARLIER, FIRST, HEALTH, PAGE, STOCK, Eviction, serve_stories
+from chaosd.ledger.traffic import Counted, OtherServices
+from tests.measure.backends import DAY, EARLIER, FIRST, HEALTH, PAGE, STOCK, Eviction, write_scrapes
+from tests.support.traffic import serve_scrapes
 
 pytestmark = pytest.mark.slow
 
@@ -30,19 +30,14 @@ STORIES = {
 
 
 @pytest.fixture(scope="module")
-def killed():
-    return time.time() - AFTER - 30
+def url(tmp_path_factory):
+    with serve_scrapes(write_scrapes(STORIES), tmp_path_factory.mktemp("stories")) as url:
+        yield url
 
 
 @pytest.fixture(scope="module")
-def url(tmp_path_factory, killed):
-    with serve_stories(STORIES, killed, tmp_path_factory.mktemp("stories")) as prometheus:
-        yield prometheus.url
-
-
-@pytest.fixture(scope="module")
-def failure(url, killed):
-    eviction = Eviction(url, killed, "again", HEALTH)
+def failure(url):
+    eviction = Eviction(url, "again", HEALTH)
     eviction.add_strikes()
     eviction.add_other_victim()
     intent = eviction.count()
@@ -51,11 +46,11 @@ def failure(url, killed):
 
 
 @pytest.fixture
-def retest(url, killed, failure):
+def retest(url, failure):
     """Begins an eviction after the failure, and after a new setup."""
 
     def begin(story, repeats=3, check=HEALTH):
-        eviction = Eviction(url, killed, story, HEALTH)
+        eviction = Eviction(url, story, HEALTH)
         counted = failure.traffic[STOCK]
         counted = replace(counted, others=replace(counted.others, repeats=repeats))
         shown = replace(failure, traffic={STOCK: counted}, checks={STOCK: check})

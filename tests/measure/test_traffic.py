@@ -26,7 +26,7 @@ from tests.daemon.bell import PATIENCE
 from tests.daemon.inside import Inside
 from tests.daemon.site import FILE, Site
 from tests.support import scenarios
-from tests.support.traffic import ask, findings_of
+from tests.support.traffic import KILLED, ask, findings_of, serve_scrapes
 from tests.tools.monitoring.prometheus import Prometheus
 
 SERIES = {
@@ -66,10 +66,10 @@ SERIES |= {
 }
 
 
-def scrapes(killed: float) -> Iterator[str]:
+def scrapes() -> Iterator[str]:
     """20 minutes of 10 requests a second to two Services of each kind. Since the kill, `web` has
     got 37 errors, and never one before. `sick` has always had as many errors as that."""
-    now = killed + AFTER
+    now = KILLED + AFTER
     for number, series in enumerate(SERIES.values()):
         for service in ("web", "sick"):
             name = f"{service}-{number}"
@@ -81,7 +81,7 @@ def scrapes(killed: float) -> Iterator[str]:
                     at = now + second
                     value = 5000.0 + 10 * second if code == "200" else 500 + 0.15 * second
                     if code == "502" and service == "web":
-                        if at < killed + 20:
+                        if at < KILLED + 20:
                             continue
                         value = 37.0
                     yield (
@@ -105,25 +105,26 @@ def scrapes_of_late_errors() -> Iterator[str]:
 
 
 @pytest.fixture(scope="module")
-def killed() -> float:
-    return time.time() - AFTER
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+    with serve_scrapes(scrapes(), tmp_path_factory.mktemp("traffic")) as url:
+        yield Server(url=url)
 
 
-@pytest.fixture(scope="module")
-def server(tmp_path_factory: pytest.TempPathFactory, killed: float) -> Iterator[Server]:
-    folder = tmp_path_factory.mktemp("traffic")
-    path = folder / "samples"
-    path.write_text("\n".join([*scrapes(killed), *scrapes_of_late_errors(), "# EOF\n"]))
-    with Prometheus(folder, path) as result:
-        yield Server(url=result.url)
+@pytest.fixture
+def live_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    """A Prometheus whose clock runs, as the daemon's does."""
+    folder = tmp_path_factory.mktemp("late")
+    (folder / "samples").write_text("\n".join([*scrapes_of_late_errors(), "# EOF\n"]))
+    with Prometheus(folder, folder / "samples") as prometheus:
+        yield prometheus.url
 
 
 @pytest.mark.parametrize("number", range(len(SOURCES)), ids=list(SERIES))
-def test_errors_that_begin_with_the_kill(server: Server, killed: float, number: int) -> None:
+def test_errors_that_begin_with_the_kill(server: Server, number: int) -> None:
     """Are counted from the first one on; those that were always there blame nobody."""
     name = SOURCES[number].name
-    (shown,) = ask(server, f"web-{number}", time.time() - killed - AFTER).weaknesses
-    fine = ask(server, f"sick-{number}", time.time() - killed - AFTER)
+    (shown,) = ask(server, f"web-{number}").weaknesses
+    fine = ask(server, f"sick-{number}")
     assert ask(server, "unknown") == Shown()
     assert shown.code == FAILS
     assert re.match(r"(users|callers) got 37 errors in 1,\d{3} requests in", shown.said)
@@ -133,9 +134,9 @@ def test_errors_that_begin_with_the_kill(server: Server, killed: float, number: 
     assert "got no more errors than before" in fine.passed[FAILS]
 
 
-def test_a_late_query_covers_the_minutes_after_the_kill(server: Server, killed: float) -> None:
+def test_a_late_query_covers_the_minutes_after_the_kill(server: Server) -> None:
     """Here about a kill that came 5 minutes before the errors."""
-    assert FAILS in ask(server, "web-0", time.time() - killed - AFTER + 300).passed
+    assert FAILS in ask(server, "web-0", earlier=300).passed
 
 
 def served(cluster: Cluster) -> None:
@@ -145,10 +146,10 @@ def served(cluster: Cluster) -> None:
 
 
 @pytest.mark.slow
-def test_a_kill_records_the_errors_that_users_saw(server: Server, tmp_path: Path) -> None:
+def test_a_kill_records_the_errors_that_users_saw(live_url: str, tmp_path: Path) -> None:
     """Beside what the pods themselves showed."""
     text = FILE.replace("every: 1s", "every: 10s").replace("perDay: 100", "perDay: 1")
-    text = f"prometheus: {{url: '{server.url}', alerts: none}}\n{text}"
+    text = f"prometheus: {{url: '{live_url}', alerts: none}}\n{text}"
     speed = 4  # much faster, and a busy machine misses the limits of the lease and the last check
     clock = AcceleratedClock(datetime.now(UTC), speed)
     site = Site(tmp_path, text, fill=served, now=clock.now, speed=speed)

@@ -1,7 +1,6 @@
 """Real traffic after kills that must cost errors, and of the workloads around the victim."""
 
 import math
-import time
 from collections.abc import Callable, Iterator
 from datetime import timedelta
 from typing import Any
@@ -23,7 +22,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent, workload_hash
 from chaosd.ledger.shown import Bystanders, Hurt, Method, Served, ServiceCheck, Shown
-from chaosd.ledger.traffic import AFTER, Counted
+from chaosd.ledger.traffic import Counted
 from chaosd.measure.traffic.allowance import unavoidable_seconds
 from chaosd.measure.traffic.other_kills import is_mixed_with_another_kill
 from chaosd.measure.traffic.victim_errors import HitService, RealTraffic
@@ -34,8 +33,7 @@ from tests.measure.traffic_shop import Shop
 from tests.outputs.witness_stories import SOUND
 from tests.support import scenarios
 from tests.support.scenes.scene import only
-from tests.support.traffic import ask, counted
-from tests.tools.monitoring.prometheus import Prometheus
+from tests.support.traffic import KILLED, ask, counted, serve_scrapes
 from tests.victims.etcd.stub import Request, Stub, http
 
 pytestmark = pytest.mark.slow
@@ -48,9 +46,6 @@ def failing(since: int, until: int, successes: float = 0, errors: float = 10) ->
     return lambda second: (successes, errors) if since <= second < until else (10, 0)
 
 
-_SCRAPED_UNTIL = 2400
-"""Seconds after the kill. chaosd finds counters in the newest samples, which must outlast these
-tests on a busy machine."""
 SERVICES = {
     "quiet": failing(0, 0),
     "brief": failing(0, 3),
@@ -84,7 +79,7 @@ def newly_called(second: int) -> tuple[float, float]:
     return (0, 0) if second < -100 else failing(0, 45, 5, 5)(second)
 
 
-def scrapes(killed: float) -> Iterator[str]:
+def scrapes() -> Iterator[str]:
     # Without these, most of the gateway's Services would fail, which blames none of them.
     controls = {f"control{number}": failing(0, 0) for number in range(12)}
     for name, rates in (SERVICES | controls | {"new": newly_called, "twice": killed_twice}).items():
@@ -92,38 +87,30 @@ def scrapes(killed: float) -> Iterator[str]:
             labels = f'code="{code}",service="shop-{name}-80@kubernetes"'
             series = f"traefik_service_requests_total{{{labels}}}"
             total = 0.0
-            for second in range(-1200, _SCRAPED_UNTIL):
+            for second in range(-1200, 300):
                 if second % 15 == 0 and total:
-                    yield f"{series} {int(total)} {killed + second:.0f}"
+                    yield f"{series} {int(total)} {KILLED + second}"
                 total += rates(second)[index]
     for name, rates in NAMESAKES.items():
         for index, code in enumerate((200, 502)):
             total = 0.0
-            for second in range(-1200, _SCRAPED_UNTIL):
+            for second in range(-1200, 300):
                 if second % 15 == 0 and total:
                     series = name.replace("CODE", str(code)).replace("CLASS", str(code // 100))
-                    yield f"{series} {int(total)} {killed + second:.0f}"
+                    yield f"{series} {int(total)} {KILLED + second}"
                 total += rates(second)[index]
-    for second in range(-1200, _SCRAPED_UNTIL, 15):
-        yield f'up{{job="gateway"}} 1 {killed + second:.0f}'
+    for second in range(-1200, 300, 15):
+        yield f'up{{job="gateway"}} 1 {KILLED + second}'
     # A second gateway that sees no errors must not clear what the first one leaves in doubt.
     labels = 'namespace="shop",service="falling",status="200"'
-    for second in range(-1200, _SCRAPED_UNTIL, 15):
-        yield f"nginx_ingress_controller_requests{{{labels}}} {second + 1201} {killed + second:.0f}"
+    for second in range(-1200, 300, 15):
+        yield f"nginx_ingress_controller_requests{{{labels}}} {second + 1201} {KILLED + second}"
 
 
 @pytest.fixture(scope="module")
-def killed() -> float:
-    """So long ago that no count has to wait, which would never end in virtual time."""
-    return time.time() - AFTER - 30
-
-
-@pytest.fixture(scope="module")
-def server(tmp_path_factory: pytest.TempPathFactory, killed: float) -> Iterator[Server]:
-    folder = tmp_path_factory.mktemp("kills")
-    (folder / "samples").write_text("\n".join([*scrapes(killed), "# EOF\n"]))
-    with Prometheus(folder, folder / "samples") as prometheus:
-        yield Server(url=prometheus.url, alerts="none")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+    with serve_scrapes(scrapes(), tmp_path_factory.mktemp("kills")) as url:
+        yield Server(url=url, alerts="none")
 
 
 @pytest.mark.parametrize(
@@ -144,9 +131,9 @@ def server(tmp_path_factory: pytest.TempPathFactory, killed: float) -> Iterator[
     ],
 )
 def test_only_errors_beyond_the_cost_of_a_kill_are_a_weakness(
-    server: Server, killed: float, service: str, unavoidable: float, found_in: str
+    server: Server, service: str, unavoidable: float, found_in: str
 ) -> None:
-    shown = ask(server, service, time.time() - killed - AFTER, unavoidable=unavoidable)
+    shown = ask(server, service, unavoidable=unavoidable)
     weaknesses = [weakness.code for weakness in shown.weaknesses]
     codes = {"weaknesses": weaknesses, "passed": [*shown.passed], "unknown": [*shown.unknown]}
     assert {name: found for name, found in codes.items() if found} == {found_in: [KEEPS_FAILING]}
@@ -157,13 +144,13 @@ def test_a_name_that_no_service_can_have_finds_nothing(server: Server, service: 
     assert ask(server, service) == Shown()
 
 
-def open_shop(server: Server, killed: float, victim: str = "quiet", **keys: Any) -> Shop:
-    return Shop(server, killed, victim, (*SERVICES, "uncounted"), **keys)
+def open_shop(server: Server, victim: str = "quiet", **keys: Any) -> Shop:
+    return Shop(server, victim, (*SERVICES, "uncounted"), **keys)
 
 
-def test_a_caller_that_fails_while_it_stays_ready_is_named(server: Server, killed: float) -> None:
+def test_a_caller_that_fails_while_it_stays_ready_is_named(server: Server) -> None:
     """Not one that fails briefly, or was failing anyway. The history waits for it."""
-    shop = open_shop(server, killed)
+    shop = open_shop(server)
     assert "Only readiness and restarts" in describe_bystanders(only(shop.scene).shown.bystanders)
     bystanders = shop.count().bystanders
     assert bystanders is not None
@@ -177,10 +164,8 @@ def test_a_caller_that_fails_while_it_stays_ready_is_named(server: Server, kille
     assert kill.shown.bystanders == bystanders
 
 
-def test_errors_that_begin_during_a_later_kill_are_not_put_on_this_one(
-    server: Server, killed: float
-) -> None:
-    shop = open_shop(server, killed)
+def test_errors_that_begin_during_a_later_kill_are_not_put_on_this_one(server: Server) -> None:
+    shop = open_shop(server)
     intent = only(shop.scene)
     at = intent.reserved_at + timedelta(seconds=55)
     other = replace(intent, id="other", workload="shop/Deployment/uncounted", reserved_at=at)
@@ -197,9 +182,9 @@ def test_errors_that_begin_during_a_later_kill_are_not_put_on_this_one(
     ("action", "codes"), [(Action.EVICT, [FAILS]), (Action.CRASH, [])], ids=["evict", "crash"]
 )
 def test_seconds_of_errors_are_a_weakness_only_after_an_eviction(
-    server: Server, killed: float, action: Action, codes: list[str]
+    server: Server, action: Action, codes: list[str]
 ) -> None:
-    shop = open_shop(server, killed, "brief", action=action)
+    shop = open_shop(server, "brief", action=action)
     shop.hit("brief")
     stored = shop.count()
     assert (stored.weaknesses, stored.passed, stored.real_errors) == ((), {}, {})
@@ -212,10 +197,8 @@ def test_seconds_of_errors_are_a_weakness_only_after_an_eviction(
     ("name", "said"),
     [("brief", "'weaknesses': ['users got 30 errors"), ("quiet", "'passed': ['users got no more")],
 )
-def test_the_log_says_what_real_traffic_showed(
-    server: Server, killed: float, name: str, said: str
-) -> None:
-    shop = open_shop(server, killed, name)
+def test_the_log_says_what_real_traffic_showed(server: Server, name: str, said: str) -> None:
+    shop = open_shop(server, name)
     shop.hit(name)
     shop.count_all()
     assert said in shop.process.context.report.lines[-1]
@@ -235,11 +218,9 @@ def add_earlier_harm(shop: Shop, place: str, intent: Intent, **figures: Any) -> 
 
 
 @pytest.mark.parametrize(("name", "place"), [("brief", "history"), ("twice", "ledger")])
-def test_harm_in_two_kills_in_a_row_fails_the_second(
-    server: Server, killed: float, name: str, place: str
-) -> None:
+def test_harm_in_two_kills_in_a_row_fails_the_second(server: Server, name: str, place: str) -> None:
     """The first one's errors are no noise, and the second one's record needs no other."""
-    shop = open_shop(server, killed, name)
+    shop = open_shop(server, name)
     second = only(shop.scene).id
     shop.hit(name)
     add_earlier_harm(shop, place, only(shop.scene))
@@ -292,9 +273,9 @@ SERVED = Shown(checks={DATABASE: KEPT})
     ],
 )
 def test_errors_are_no_harm_if_a_kill_of_a_dependency_may_explain_them(
-    server, killed, name, other, seconds, fields, level
+    server, name, other, seconds, fields, level
 ):
-    shop = open_shop(server, killed, name)
+    shop = open_shop(server, name)
     own = only(shop.scene).id
     shop.hit(name)
     add_other_kill(shop, other, seconds, **fields)
@@ -311,9 +292,9 @@ def test_errors_are_no_harm_if_a_kill_of_a_dependency_may_explain_them(
     ],
 )
 def test_the_other_kill_is_named_unless_it_is_of_another_namespace(
-    server: Server, killed: float, other: str, target: TargetKind, name: str | None
+    server: Server, other: str, target: TargetKind, name: str | None
 ) -> None:
-    shop = open_shop(server, killed, "brief")
+    shop = open_shop(server, "brief")
     own = only(shop.scene).id
     shop.hit("brief")
     add_other_kill(shop, other, 1, target=target)
@@ -322,9 +303,9 @@ def test_the_other_kill_is_named_unless_it_is_of_another_namespace(
 
 @pytest.mark.parametrize(("earlier", "is_repeat"), [(THEIRS, False), ("third/Deployment/db", True)])
 def test_harm_does_not_repeat_if_another_namespace_lost_the_same_workload_each_time(
-    server: Server, killed: float, earlier: str, is_repeat: bool
+    server: Server, earlier: str, is_repeat: bool
 ) -> None:
-    shop = open_shop(server, killed, "brief")
+    shop = open_shop(server, "brief")
     intent = only(shop.scene)
     shop.hit("brief")
     add_other_kill(shop, THEIRS, 1)
@@ -341,26 +322,24 @@ def test_harm_does_not_repeat_if_another_namespace_lost_the_same_workload_each_t
     ],
 )
 def test_errors_blame_nobody_if_traefik_has_one_name_for_two_services(
-    server: Server, killed: float, namespace: str, service: str, level: Level
+    server: Server, namespace: str, service: str, level: Level
 ) -> None:
-    shop = open_shop(server, killed, "web-api")
+    shop = open_shop(server, "web-api")
     scenarios.deployment(shop.scene.cluster, namespace, service, 1)
     scenarios.endpoints(shop.scene.cluster, namespace, service)
     shop.hit("web-api")
     assert level_of(read_traffic(shop, only(shop.scene).id)) is level
 
 
-def test_errors_are_no_harm_if_a_namesake_cant_be_ruled_out(server: Server, killed: float) -> None:
-    shop = open_shop(server, killed, "web-api")
+def test_errors_are_no_harm_if_a_namesake_cant_be_ruled_out(server: Server) -> None:
+    shop = open_shop(server, "web-api")
     shop.scene.fault(do="status", status=403, path="namespaces/shop-web/", count=99)
     shop.hit("web-api")
     assert level_of(read_traffic(shop, only(shop.scene).id)) is Level.SUSPECT
 
 
-def test_a_bystander_is_not_named_for_the_errors_of_a_namesake(
-    server: Server, killed: float
-) -> None:
-    shop = open_shop(server, killed, "quiet")
+def test_a_bystander_is_not_named_for_the_errors_of_a_namesake(server: Server) -> None:
+    shop = open_shop(server, "quiet")
     scenarios.deployment(shop.scene.cluster, "shop-for", "good", 1)
     scenarios.endpoints(shop.scene.cluster, "shop-for", "good")
     bystanders = shop.count().bystanders
@@ -379,17 +358,17 @@ def test_a_bystander_is_not_named_for_the_errors_of_a_namesake(
     ],
 )
 def test_envoy_gateway_counts_only_the_rules_that_lead_to_the_service(
-    server: Server, killed: float, backends: list[Any], level: Level | None
+    server: Server, backends: list[Any], level: Level | None
 ) -> None:
-    shop = open_shop(server, killed, "routed")
+    shop = open_shop(server, "routed")
     rules = [{"backendRefs": references} for references in backends]
     install(shop.scene.cluster, route("shop/routed") | {"spec": {"rules": rules}})
     shop.hit("routed")
     assert level_of(read_traffic(shop, only(shop.scene).id)) is level
 
 
-def test_envoy_gateway_counts_a_route_of_any_name(server: Server, killed: float) -> None:
-    shop = open_shop(server, killed, "cart")
+def test_envoy_gateway_counts_a_route_of_any_name(server: Server) -> None:
+    shop = open_shop(server, "cart")
     rules = [{"backendRefs": [{"name": name}]} for name in ("api", "cart")]
     install(shop.scene.cluster, route("shop/routed") | {"spec": {"rules": rules}})
     shop.hit("cart")
@@ -410,7 +389,7 @@ def test_a_prometheus_that_lost_its_data_gets_time_to_find_the_counters(
         return http({"status": "success", "data": {"resultType": "vector", "result": result}})
 
     with Stub(answer) as stub:
-        shop = open_shop(Server(url=stub.url, alerts="none"), time.time() - AFTER)
+        shop = open_shop(Server(url=stub.url, alerts="none"))
         shop.hit("quiet")
         assert shop.count().traffic_due
         shop.scene.run(125)
@@ -419,10 +398,8 @@ def test_a_prometheus_that_lost_its_data_gets_time_to_find_the_counters(
 
 
 @pytest.mark.parametrize("name", ["brief", "uncounted"])
-def test_the_result_waits_until_real_traffic_is_counted(
-    server: Server, killed: float, name: str
-) -> None:
-    shop = open_shop(server, killed, name)
+def test_the_result_waits_until_real_traffic_is_counted(server: Server, name: str) -> None:
+    shop = open_shop(server, name)
     clock = shop.process.context.clock
     shop.hit(name)
     assert not is_complete(only(shop.scene), clock.now())
@@ -430,10 +407,8 @@ def test_the_result_waits_until_real_traffic_is_counted(
     assert is_complete(only(shop.scene), clock.now())
 
 
-def test_a_clock_that_was_ahead_at_the_kill_leaves_the_ledger_readable(
-    server: Server, killed: float
-) -> None:
-    shop = open_shop(server, killed, "brief")
+def test_a_clock_that_was_ahead_at_the_kill_leaves_the_ledger_readable(server: Server) -> None:
+    shop = open_shop(server, "brief")
     intent = only(shop.scene)
     ahead = replace(intent, reserved_at=intent.reserved_at + timedelta(hours=1))
     service = HitService(WorkloadKey.parse(intent.workload), "brief", shop.since)
@@ -441,9 +416,9 @@ def test_a_clock_that_was_ahead_at_the_kill_leaves_the_ledger_readable(
     assert only(shop.scene).shown.traffic_due
 
 
-def test_counts_that_come_after_the_result_are_dropped(server: Server, killed: float) -> None:
+def test_counts_that_come_after_the_result_are_dropped(server: Server) -> None:
     """Or the history would contradict the exit code."""
-    shop = open_shop(server, killed, "brief")
+    shop = open_shop(server, "brief")
     shop.hit("brief")
     shop.traffic.count_due()
     shop.scene.run(400)
@@ -464,7 +439,7 @@ def test_a_failing_prometheus_clears_no_workload_and_says_why(
 ) -> None:
     data = {"resultType": "vector", "result": [{"metric": {}, "value": [1, "5000"]}]}
     with Stub(http({"status": "success", "data": data} | answer)) as stub:
-        shop = open_shop(Server(url=stub.url, alerts="none"), time.time() - AFTER)
+        shop = open_shop(Server(url=stub.url, alerts="none"))
         shop.hit("quiet")
         shop.count_all()
     shop.scene.run(400)
@@ -476,7 +451,7 @@ def test_a_failing_prometheus_clears_no_workload_and_says_why(
 
 
 @pytest.mark.parametrize("failing_query", ["time", "count_over_time", "last_over_time", "resets"])
-def test_a_failed_query_is_tried_again(server: Server, killed: float, failing_query: str) -> None:
+def test_a_failed_query_is_tried_again(server: Server, failing_query: str) -> None:
     failures = [http(b"no healthy upstream", 503)]
 
     def forward(request: Request) -> bytes:
@@ -486,7 +461,7 @@ def test_a_failed_query_is_tried_again(server: Server, killed: float, failing_qu
             return http(response.read())
 
     with Stub(forward) as stub:
-        shop = open_shop(Server(url=stub.url, alerts="none"), killed, "brief")
+        shop = open_shop(Server(url=stub.url, alerts="none"), "brief")
         shop.forget_waiting()
         shop.hit("brief")
         assert shop.count().traffic_due
@@ -496,8 +471,8 @@ def test_a_failed_query_is_tried_again(server: Server, killed: float, failing_qu
     assert level_of(intent.shown.traffic[intent.workload]) is Level.HARM
 
 
-def test_the_next_leader_finishes_the_count(server: Server, killed: float) -> None:
-    shop = open_shop(server, killed, "brief")
+def test_the_next_leader_finishes_the_count(server: Server) -> None:
+    shop = open_shop(server, "brief")
     shop.hit("brief")
     shop.traffic.count_due()
     shop.forget_waiting()
@@ -512,15 +487,15 @@ def test_a_try_that_hung_leaves_the_counts_of_another_leader() -> None:
 
     finished = {"shop/Deployment/quiet": counted(0)}
     with Stub(fail_late) as stub:
-        shop = open_shop(Server(url=stub.url, alerts="none"), time.time() - AFTER)
+        shop = open_shop(Server(url=stub.url, alerts="none"))
         shop.forget_waiting()
         shop.hit("quiet")
         shop.run_queries()
     assert only(shop.scene).shown.traffic == finished
 
 
-def test_real_errors_withdraw_the_pass_of_a_drained_workload(server: Server, killed: float) -> None:
-    shop = open_shop(server, killed)
+def test_real_errors_withdraw_the_pass_of_a_drained_workload(server: Server) -> None:
+    shop = open_shop(server)
     names = ("brief", "sick")
     checks = {f"shop/Deployment/{name}": ServiceCheck(Served.YES) for name in names}
     shop.process.context.showed(only(shop.scene).id, Shown(checks=checks))
@@ -533,8 +508,8 @@ def test_real_errors_withdraw_the_pass_of_a_drained_workload(server: Server, kil
 
 
 @pytest.fixture(scope="module")
-def eviction(server: Server, killed: float) -> Intent:
-    return only(open_shop(server, killed).scene)
+def eviction(server: Server) -> Intent:
+    return only(open_shop(server).scene)
 
 
 def test_what_each_kind_of_kill_must_cost(eviction: Intent) -> None:
@@ -568,9 +543,9 @@ def test_errors_must_repeat_more_often_than_restarts(kills: int, is_weakness: bo
     [("minute", 55, "survived"), ("minute", 4, "unmeasured"), ("retried", 4, "unmeasured")],
 )
 def test_a_stores_witness_excuses_errors_only_for_the_outage_that_it_saw(
-    server, killed, service, outage, outcome
+    server, service, outage, outcome
 ):
-    shop = open_shop(server, killed, service)
+    shop = open_shop(server, service)
     intent = only(shop.scene)
     name = intent.workload
     own_calls = ServiceCheck(Served.NO, method=Method.CONNECTIONS, tries=99, failed=40, seconds=4)

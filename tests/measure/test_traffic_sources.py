@@ -1,6 +1,5 @@
 """Ways in which gateways and meshes hide failed requests, asked of a real Prometheus."""
 
-import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import replace
@@ -15,19 +14,17 @@ from chaosd.http import Client
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.traffic import AFTER
 from chaosd.measure.traffic.count import Window, count_service
-from chaosd.measure.traffic.prometheus import RequestCounter, Store
+from chaosd.measure.traffic.prometheus import RequestCounter
 from chaosd.measure.traffic.sources import (
     SOURCES,
     guess_namespaces,
     is_traefik_name_of,
     selectors_for_all,
 )
-from tests.support.traffic import ask
-from tests.tools.monitoring.prometheus import Prometheus
+from tests.support.traffic import KILLED, ask, serve_scrapes, store_at
 
 type Curve = Callable[[int], float | None]
 """A counter by the seconds since the kill; None while the series is missing."""
-KILLED = time.time() - AFTER
 
 
 def steady(second: int) -> float:
@@ -179,20 +176,14 @@ SERIES: dict[str, Curve] = {
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
-    folder = tmp_path_factory.mktemp("sources")
     lines = [
-        f"{series} {value} {KILLED + second:.0f}"
+        f"{series} {value} {KILLED + second}"
         for series, curve in SERIES.items()
         for second in range(-1200, int(AFTER) + 1, 30)
         if (value := curve(second)) is not None
     ]
-    (folder / "samples").write_text("\n".join([*lines, "# EOF\n"]))
-    with Prometheus(folder, folder / "samples") as prometheus:
-        yield Server(url=prometheus.url)
-
-
-def shown(server: Server, service: str, **known: Any) -> Shown:
-    return ask(server, service, time.time() - KILLED - AFTER, **known)
+    with serve_scrapes(lines, tmp_path_factory.mktemp("sources")) as url:
+        yield Server(url=url)
 
 
 @pytest.mark.parametrize(
@@ -203,7 +194,7 @@ def shown(server: Server, service: str, **known: Any) -> Shown:
     ],
 )
 def test_every_error_is_counted(server: Server, service: str) -> None:
-    result = shown(server, service)
+    result = ask(server, service)
     (weakness,) = result.weaknesses
     assert "got 37 errors" in weakness.said
     assert not result.passed
@@ -215,7 +206,7 @@ def test_unrelated_errors_are_not_counted(server: Server, service: str) -> None:
 
     Nor are attempts that Traefik retried, if it counts by router too.
     """
-    assert FAILS in shown(server, service).passed
+    assert FAILS in ask(server, service).passed
 
 
 @pytest.mark.parametrize(
@@ -224,7 +215,7 @@ def test_unrelated_errors_are_not_counted(server: Server, service: str) -> None:
 def test_a_survey_of_all_services_has_each_ones_errors(server: Server, service: str) -> None:
     without_clusters = Server(url=server.url, cluster_labels='cluster=""')
     with closing(Client()) as client:
-        store = Store(client, without_clusters, time.time() - KILLED - AFTER)
+        store = store_at(client, without_clusters)
         counter = store.find_counters("shop", service)[0]
         of_all = replace_fields(counter, selectors=tuple(selectors_for_all(counter.source)))
         everybody = store.survey(of_all, AFTER)
@@ -236,14 +227,14 @@ def test_a_survey_of_all_services_has_each_ones_errors(server: Server, service: 
 
 def test_gateways_that_share_a_metric_each_keep_their_counter(server: Server) -> None:
     with closing(Client()) as client:
-        store = Store(client, server, time.time() - KILLED - AFTER)
+        store = store_at(client, server)
         names = [counter.source.name for counter in store.find_counters("shop", "both")]
     assert names == ["Envoy Gateway", "Contour", "kgateway"] * 2
 
 
 def test_a_name_from_the_metrics_stays_text_in_a_query(server: Server) -> None:
     with closing(Client()) as client:
-        store = Store(client, server, time.time() - KILLED - AFTER)
+        store = store_at(client, server)
         (source,) = (each for each in SOURCES if each.is_fallback)
         counter = RequestCounter(source, ('service=~"odd.*"',), 30)
         (odd,) = store.survey(counter, AFTER)
@@ -253,15 +244,15 @@ def test_a_name_from_the_metrics_stays_text_in_a_query(server: Server) -> None:
 def test_a_prometheus_that_was_down_since_before_the_kill_leaves_a_gap(server: Server) -> None:
     window = Window(5.0)
     with closing(Client()) as client:
-        counters = Store(client, server, time.time() - KILLED).find_counters("shop", "unscraped")
-        store = Store(client, server, time.time() - KILLED - window.end_seconds(counters))
+        counters = store_at(client, server, 0).find_counters("shop", "unscraped")
+        store = store_at(client, server, window.end_seconds(counters))
         (counts,) = count_service(store, counters, window)
     assert counts.has_gap
 
 
 def test_a_prometheus_whose_data_begins_after_the_kill_leaves_a_gap(server: Server) -> None:
     with closing(Client()) as client:
-        store = Store(client, server, time.time() - KILLED + 1100)
+        store = store_at(client, server, -1100)
         (counts,) = count_service(store, store.find_counters("shop", "shed"), Window())
     assert counts.has_gap
 
@@ -274,8 +265,8 @@ def test_a_caller_that_leaves_a_mesh_withholds_no_pass(
 ) -> None:
     """A workload whose pods call their own Service loses a caller in every kill."""
     with closing(Client()) as client:
-        counters = Store(client, server, time.time() - KILLED).find_counters("shop", service)
-        store = Store(client, server, time.time() - KILLED - AFTER)
+        counters = store_at(client, server, 0).find_counters("shop", service)
+        store = store_at(client, server)
         (counts,) = count_service(store, counters, Window())
     assert (counts.has_gap, counts.is_incomplete) == (True, is_incomplete)
 
@@ -288,12 +279,12 @@ def test_the_length_of_an_ingress_tells_whose_name_it_is() -> None:
 
 @pytest.mark.parametrize("port", ['x"} or vector(1) #', ".*", "(", "\\", "{service}"])
 def test_a_port_name_from_an_edited_ledger_stays_text(server: Server, port: str) -> None:
-    assert FAILS in shown(server, "web", ports=[port]).passed
+    assert FAILS in ask(server, "web", ports=[port]).passed
 
 
 def test_the_names_of_ports_tell_services_apart(server: Server) -> None:
-    assert shown(server, "web", ports=["admin-http"]).weaknesses
-    assert not shown(server, "a", ports=["http"]).weaknesses
+    assert ask(server, "web", ports=["admin-http"]).weaknesses
+    assert not ask(server, "a", ports=["http"]).weaknesses
 
 
 @pytest.mark.parametrize(
@@ -313,27 +304,27 @@ def test_the_names_of_ports_tell_services_apart(server: Server) -> None:
 def test_doubt_neither_blames_nor_clears(
     server: Server, service: str, known: dict[str, Any], why: str
 ) -> None:
-    result = shown(server, service, **known)
+    result = ask(server, service, **known)
     assert why in result.unknown[FAILS]
     assert not result.weaknesses
     assert not result.passed
 
 
 def test_a_freeze_may_cost_abandoned_requests_but_not_for_minutes(server: Server) -> None:
-    assert KEEPS_FAILING in shown(server, "hung", unavoidable=30).passed
-    assert "no response" in shown(server, "still-hung", unavoidable=30).unknown[KEEPS_FAILING]
+    assert KEEPS_FAILING in ask(server, "hung", unavoidable=30).passed
+    assert "no response" in ask(server, "still-hung", unavoidable=30).unknown[KEEPS_FAILING]
 
 
 def test_ambient_mode_without_a_waypoint_clears_nothing(server: Server) -> None:
-    assert shown(server, "l4") == Shown()
+    assert ask(server, "l4") == Shown()
 
 
 def test_only_this_clusters_traffic_counts(server: Server) -> None:
     ours = replace(server, cluster_labels='cluster="ours"')
-    assert "got 37 errors" in shown(ours, "shared").weaknesses[0].said
-    assert shown(ours, "theirs") == Shown()
+    assert "got 37 errors" in ask(ours, "shared").weaknesses[0].said
+    assert ask(ours, "theirs") == Shown()
 
 
 def test_a_store_of_one_cluster_needs_no_configuration(server: Server) -> None:
     """Traefik's series with that label are all of one cluster."""
-    assert FAILS in shown(server, "empty").passed
+    assert FAILS in ask(server, "empty").passed

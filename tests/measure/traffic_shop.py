@@ -1,6 +1,5 @@
 """One kill in virtual time, whose real traffic a real Prometheus has."""
 
-import time
 from collections.abc import Callable, Iterable
 from datetime import timedelta
 from typing import Any
@@ -19,14 +18,13 @@ from tests.measure.aftermath import SELDOM
 from tests.support import scenarios
 from tests.support.scenes.helper_side import HELPER, HELPERS
 from tests.support.scenes.scene import Scene, configured, only, policy
+from tests.support.traffic import AGE
 
 
 class Shop:
     """One kill of ``victim``, among a workload with a Service for each of ``names``."""
 
-    def __init__(
-        self, server: Server, killed: float, victim: str, names: Iterable[str], **keys: Any
-    ) -> None:
+    def __init__(self, server: Server, victim: str, names: Iterable[str], **keys: Any) -> None:
         def fill(cluster: Cluster) -> None:
             scenarios.namespace(cluster, HELPERS)
             for name in dict.fromkeys((*names, victim)):
@@ -37,7 +35,6 @@ class Shop:
         kills = policy(schedule=SELDOM, select=select, deadline=timedelta(seconds=60), **keys)
         self.scene = Scene(configured(kills, helper=HELPER, prometheus=server), fill, Timings())
         self.process = process = self.scene.process("a", without=("plan", "reload")).start()
-        self._killed = killed
         self._waiting: list[Callable[[], None]] = []
         api = process.connection.api
         self.traffic = RealTraffic(process.context, api, self._waiting.append)
@@ -51,7 +48,7 @@ class Shop:
 
     def hit(self, *names: str) -> None:
         """End the test requests, so long ago that the real ones are counted by now."""
-        self._catch_up(130)
+        self._run_until(AGE - 130)
         keys = (WorkloadKey("shop", "Deployment", name) for name in names)
         services = [HitService(key, key.name, self.since, pods=2) for key in keys]
         self.await_counts(only(self.scene), services)
@@ -60,9 +57,9 @@ class Shop:
         context, clock = self.process.context, self.process.connection.api.clock
         context.showed(intent.id, with_due_counts(context, clock, intent, Shown(), services))
 
-    def _catch_up(self, but: float = 0) -> None:
+    def _run_until(self, age: float) -> None:
         passed = self.process.connection.api.clock.boot() - self.since
-        self.scene.run(time.time() - self._killed - passed - but)
+        self.scene.run(max(0, age - passed))
 
     def count(self) -> Shown:
         self.count_all()
@@ -70,8 +67,7 @@ class Shop:
 
     def count_all(self) -> None:
         """Let as much virtual time pass as has in Prometheus, and run the queries."""
-        self._catch_up()
-        self._catch_up()  # on a busy machine, the first one can take longer than a scrape
+        self._run_until(AGE)
         self.run_queries()
 
     def forget_waiting(self) -> None:

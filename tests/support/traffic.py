@@ -1,8 +1,8 @@
 """Figures of real traffic, and what they show of a workload."""
 
-import time
-from collections.abc import Sequence
-from contextlib import closing
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import closing, contextmanager
+from pathlib import Path
 
 from msgspec.structs import replace
 
@@ -13,7 +13,42 @@ from chaosd.ledger.shown import Shown
 from chaosd.ledger.traffic import AFTER, Counted, Requests, SourceCounts
 from chaosd.measure.traffic.count import Window, count_service
 from chaosd.measure.traffic.prometheus import Store
+from tests.support import plain_http
 from tests.support.intents import WEB
+from tests.tools.monitoring.prometheus import Prometheus as RealPrometheus
+from tests.victims.etcd.stub import Request, Stub, http
+
+KILLED = 1_767_225_602
+"""The Unix time of the kill in recorded scrapes. As with most real kills, no step ends then."""
+AGE = AFTER + 30
+"""How many seconds ago that was, by the clock of :func:`serve_scrapes`. Counts are due by then."""
+
+
+@contextmanager
+def serve_scrapes(scrapes: Iterable[str], folder: Path) -> Iterator[str]:
+    """Yield the URL of a Prometheus that has these samples, and whose clock stands still.
+
+    chaosd stops counting a kill after some minutes. With a running clock, the tests that share the
+    server would have to end before that.
+    """
+
+    def forward(request: Request) -> bytes:
+        now = "" if "&time=" in request.path else f"&time={KILLED + AGE}"
+        answer = client.get(request.path + now)
+        return http(answer.content, answer.status_code)
+
+    (folder / "samples").write_text("\n".join([*scrapes, "# EOF\n"]))
+    with (
+        RealPrometheus(folder, folder / "samples") as prometheus,
+        plain_http.client(base_url=prometheus.url) as client,
+        Stub(forward) as stub,
+    ):
+        yield stub.url
+
+
+def store_at(client: Client, server: Prometheus, seconds: float = AFTER) -> Store:
+    """Query :func:`serve_scrapes` as of so many seconds after the kill."""
+    return Store(client, server, AGE - seconds)
 
 
 def counted(errors: float, *, unavoidable: float = 0.0, follows_harm: bool = False) -> Counted:
@@ -30,7 +65,7 @@ def findings_of(figures: Counted) -> Shown:
 def ask(
     server: Prometheus,
     service: str,
-    late: float = 0,
+    earlier: float = 0,
     *,
     ports: Sequence[str] = (),
     emptied: bool = False,
@@ -38,11 +73,11 @@ def ask(
 ) -> Shown:
     """Count the requests to a Service of the namespace ``shop``, and return the findings.
 
-    One of its two pods was killed ``AFTER`` and ``late`` seconds ago, and was replaced in 5 s.
+    One of its two pods was killed ``earlier`` seconds before ``KILLED``, and was replaced in 5 s.
     """
-    window, now = Window(None if unavoidable else 5.0), time.time()
+    window = Window(None if unavoidable else 5.0)
     with closing(Client()) as client:
-        counters = Store(client, server, late).find_counters("shop", service, ports)
-        late += AFTER - window.end_seconds(counters) + time.time() - now
-        sources = count_service(Store(client, server, late), counters, window)
+        counters = store_at(client, server, AFTER - earlier).find_counters("shop", service, ports)
+        store = store_at(client, server, window.end_seconds(counters) - earlier)
+        sources = count_service(store, counters, window)
     return findings_of(Counted(sources, unavoidable, emptied, pods=2))
