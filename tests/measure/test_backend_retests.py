@@ -121,6 +121,17 @@ def test_a_rollback_awaits_the_caller_again(retest, failure):
     assert has_idle_caller(eviction)
 
 
+def test_a_rollback_awaits_the_caller_after_another_one_has_failed(retest, failure):
+    eviction, fixed = retest("idle caller"), Revision("2", "bbbb")
+    eviction.add(EARLIER, failure, revision=replace(eviction.intent.revision, release="old"))
+    eviction.add(-3000, CALM_KILL, revision=fixed)
+    others = OtherServices(1, 48, is_strike=True, repeats=3)
+    relapse = replace(CALM_KILL, traffic={STOCK: Counted(others=others)})
+    eviction.add(-2000, relapse, revision=fixed)
+    assert has_idle_caller(eviction)
+    assert not follow(eviction).fixed
+
+
 def test_a_backend_whose_page_kept_answering_awaits_no_caller(retest):
     assert not has_idle_caller(retest("idle caller", check=PAGE))
 

@@ -42,13 +42,14 @@ from chaosd.evidence.weakness_table import (
 from chaosd.evidence.wording.long_form import describe_failure
 from chaosd.evidence.workload_assessment import WorkloadAssessment, by_setup
 from chaosd.history.records import Kill
-from chaosd.history.revision import has_same_setup
+from chaosd.history.revision import has_new_setup, has_same_setup
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import Weakness
 from chaosd.text import as_sentence
 
 FAILS_SOMETIMES = "It fails sometimes: a later kill passed, but chaosd saw no fix in between"
+_MAX_REPLACED = 100  # each new setup goes through them, and a tenant can have one for every kill
 
 
 class ServiceStatus(StrEnum):
@@ -152,6 +153,10 @@ class Progress:
         self._withdrawn: dict[object, Finding] = {}
         self._confirmed: dict[object, tuple[Finding, WorkloadAssessment]] = {}
         """Each with the kill that confirmed its fix."""
+        self._replaced: list[Finding] = []
+        """The findings of other setups whose place a newer one has taken, for a rollback."""
+        self._returning: dict[object, Finding] = {}
+        """Those of the present setup. They count as open, but close after their successor."""
         self._withdrawals = sorted(withdrawals)  # those that the replay has yet to reach
         self.withdrawn_kinds: set[FailureKind] = set()
         """The kinds whose last failure was withdrawn, whether or not a pass has followed."""
@@ -225,14 +230,15 @@ class Progress:
 
     def _split_open(self) -> tuple[dict[object, Finding], dict[object, Finding]]:
         """Split the open findings into those that need a fix, and those that may be chance."""
+        findings = self._returning | self._open
         # What explains an open failure has been confirmed before, and has that failure's fix.
-        causes = {code for finding in self._open.values() for code in finding.explained_by}
+        causes = {code for finding in findings.values() for code in finding.explained_by}
         doubted = {
             key: finding
-            for key, finding in self._open.items()
+            for key, finding in findings.items()
             if finding.may_be_chance and key not in causes
         }
-        return {key: finding for key, finding in self._open.items() if key not in doubted}, doubted
+        return {key: finding for key, finding in findings.items() if key not in doubted}, doubted
 
     def awaits_repeat(self, kind: FailureKind) -> bool:
         """Whether a kill of this kind and setup showed harm that may be chance."""
@@ -248,13 +254,15 @@ class Progress:
     @property
     def has_failure_to_withdraw(self) -> bool:
         """Whether ``chaosd forgive`` would change the report."""
-        findings = (self._open | self._unconfirmed).values()
-        return any(finding.may_be_withdrawn for finding in findings)
+        return any(finding.may_be_withdrawn for finding in self._list_unfixed())
+
+    def _list_unfixed(self) -> list[Finding]:
+        return [*self._returning.values(), *self._open.values(), *self._unconfirmed.values()]
 
     @property
     def failed_callers(self) -> set[str]:
         """The hashes of the Services whose errors a retest has yet to rule out."""
-        findings = (self._open | self._unconfirmed).values()
+        findings = self._list_unfixed()
         # A weakness that explains a failure stays open even after a calm kill. If its errors may be
         # chance, leave it out: `_callers_since_calm` has its Services, but only until such a kill.
         causes = {code for finding in findings for code in finding.explained_by}
@@ -290,23 +298,47 @@ class Progress:
         self._passed_kinds, self._doubted_kinds = set(), set()
         # A rollback brings back what that setup showed, unless it was fixed within that setup.
         for key, (finding, retest) in [*self._confirmed.items()]:
-            then = finding.assessment.revision
-            if has_same_setup(then, setup) and not has_same_setup(then, retest.revision):
+            is_back = has_same_setup(finding.assessment.revision, setup)
+            if is_back and _has_needed_new_setup(finding, retest):
                 self._open[key] = self._confirmed.pop(key)[0]
         for key, finding in [*self._unconfirmed.items()]:
             if has_same_setup(finding.assessment.revision, setup):
                 self._open[key] = self._unconfirmed.pop(key)
+        replaced = sorted([*self._replaced, *self._returning.values()], key=_rank_by_urgency)
+        self._replaced, self._returning = [], {}
+        for finding in replaced[-_MAX_REPLACED:]:
+            if has_same_setup(finding.assessment.revision, setup):
+                self._returning[finding.key] = finding
+            else:
+                self._replaced.append(finding)
+        for finding in (self._returning | self._open).values():
+            self._callers_since_calm |= finding.failed_callers
+        self._open_returning()
+
+    def _open_returning(self) -> None:
+        """Open the replaced findings that a rollback has brought back."""
+        for key in [*self._returning]:
+            # The newer finding may ask more of a retest, such as another port, so it goes first.
+            if key not in self._unconfirmed:
+                self._open_finding(self._returning.pop(key))
+
+    def _keep_for_rollback(self, finding: Finding, successor: WorkloadAssessment) -> None:
+        """Remember a finding that another setup's kill replaces. Its own setup still has it."""
+        if has_new_setup(finding.assessment.revision, successor.revision):
+            self._replaced.append(finding)
 
     def _withdraw(self) -> None:
         """Replay the next ``chaosd forgive``: withdraw failures, and their kills' weaknesses."""
         at = datetime.fromtimestamp(self._withdrawals.pop(0), UTC)
         self._callers_since_calm = set()
-        for findings in (self._open, self._unconfirmed):
+        self._replaced = [finding for finding in self._replaced if not finding.may_be_withdrawn]
+        for findings in (self._returning, self._open, self._unconfirmed):
             for key, finding in [*findings.items()]:
                 if finding.may_be_withdrawn:
                     self._withdrawn[key] = replace(findings.pop(key), is_intermittent=False)
                     if finding.assessment.has_own_failure:
                         self.withdrawn_kinds.add(finding.assessment.kind)
+        self._open_returning()
         if self.changes and self.changes[-1].status is not self.status:
             self.changes.append(StatusChange(at, self.status))
 
@@ -322,7 +354,8 @@ class Progress:
         for key, finding in [*self._unconfirmed.items()]:
             if key not in in_doubt and finding.is_ruled_out_by(assessment):
                 self._confirmed[key] = self._unconfirmed.pop(key), assessment
-        self._retest_this_setup(assessment, in_doubt)
+        self._open_returning()
+        self._retest_this_setup(assessment, self._list_causes_in_doubt(assessment))
         findings = [Finding(assessment, weakness) for weakness in assessment.stored_weaknesses]
         if assessment.has_own_failure:
             findings.append(Finding(assessment))
@@ -384,23 +417,26 @@ class Progress:
             self.changes.append(StatusChange(assessment.at, self.status))
 
     def _open_finding(self, finding: Finding) -> None:
-        """Open a finding, in place of any earlier one with its key."""
+        """Open a finding of the present setup, in place of any other with its key."""
         key = finding.key
-        earlier = self._open.get(key)
-        replaced = self._unconfirmed.pop(key, earlier)
-        self._open[key] = replace(
-            finding,
-            is_established=earlier is not None and not earlier.may_be_withdrawn,
-            inherited=replaced.failed_checks if replaced else (),
-        )
+        returning = self._returning.pop(key, None)
+        earlier = returning or self._open.get(key)
+        if replaced := self._unconfirmed.pop(key, earlier):
+            self._keep_for_rollback(replaced, finding.assessment)
+            is_established = earlier is not None and not earlier.may_be_withdrawn
+            inherited = *replaced.failed_checks, *(returning.failed_checks if returning else ())
+            finding = replace(finding, is_established=is_established, inherited=inherited)
+        self._open[key] = finding
         self._withdrawn.pop(key, None)
-        self._confirmed.pop(key, None)
         # The failure is back, so its earlier fix is void, even if no weakness explained it then.
-        self._confirmed.pop((finding.sort, frozenset()), None)
+        for void in (key, (finding.sort, frozenset())):
+            if (fix := self._confirmed.pop(void, None)) and _has_needed_new_setup(*fix):
+                self._keep_for_rollback(fix[0], finding.assessment)
 
     def _drop_front_door_findings(self) -> None:
         """Make room for a newer finding about the load balancer, which replaces them all."""
-        for findings in (self._open, self._unconfirmed):
+        # They aren't kept for a rollback: they may suggest a sleep that has since proved useless.
+        for findings in (self._returning, self._open, self._unconfirmed):
             for key, finding in [*findings.items()]:
                 codes = finding.explained_by or {finding.code}
                 if all(facts_of_weakness(code).is_at_front_door for code in codes):
@@ -441,10 +477,7 @@ class Progress:
         """
         certain, _ = self._split_open()
         failures = [finding for finding in certain.values() if not finding.weakness]
-        failures.sort(
-            key=lambda finding: (finding.assessment.has_lost_data, finding.assessment.at),
-            reverse=True,
-        )
+        failures.sort(key=_rank_by_urgency, reverse=True)
         # The same failure can be open with different explanations. It is told once.
         newest: dict[object, Finding] = {}
         for finding in failures:
@@ -475,9 +508,11 @@ class Progress:
     @property
     def to_retest(self) -> tuple[ToFix, ...]:
         """What an earlier setup showed, a person withdrew or may be chance, until its retest."""
-        _, doubted = self._split_open()
+        certain, doubted = self._split_open()
+        # After a rollback, the same may need a fix already.
+        waiting = {k: it for k, it in (self._unconfirmed | doubted).items() if k not in certain}
         withdrawn = (replace(cause, is_withdrawn=True) for cause in _list_causes(self._withdrawn))
-        return *_list_causes(self._unconfirmed | doubted), *withdrawn
+        return *_list_causes(waiting), *withdrawn
 
     @property
     def fixed(self) -> tuple[Fixed, ...]:
@@ -488,6 +523,16 @@ class Progress:
             for finding, retest in self._list_fixes()
             if not finding.explained_by
         )
+
+
+def _rank_by_urgency(finding: Finding) -> tuple[bool, datetime]:
+    """Rank lost data above all else, and a newer finding above an older one."""
+    return finding.assessment.has_lost_data, finding.assessment.at
+
+
+def _has_needed_new_setup(finding: Finding, retest: WorkloadAssessment) -> bool:
+    """Whether a finding was only fixed in another setup, so that its own setup still has it."""
+    return not has_same_setup(finding.assessment.revision, retest.revision)
 
 
 def _list_causes(findings: Mapping[object, Finding]) -> tuple[ToFix, ...]:

@@ -91,6 +91,13 @@ STORIES = {
     "early release pass": ("passed", "fixed since", None),
     "fail setup pass": ("passed", "fixed since", None),
     "fail setup pass rollback pass": ("needsFix", "fails sometimes", "fails sometimes"),
+    "fail setup fail rollback pass": ("needsFix", "fails sometimes", "fails sometimes"),
+    "fail setup pass fail rollback pass": ("needsFix", "fails sometimes", "fails sometimes"),
+    "fail setup fail rollback pass setup pass": ("passed", "fixed since", None),
+    "fail setup fail forgive rollback pass": ("passed", "fixed since", None),
+    "fail setup fail forgive pass rollback pass": ("passed", "forgiven", None),
+    "loss setup loss rollback pass": ("needsFix", None, "chaosd report"),
+    "hasty setup drops rollback drops forgive": ("needsFix", AWAITS, "needs a new pass"),
     "pass drops forgive": ("changed", AWAITS, "needs a new pass"),
     "fail pass forgive": ("changed", AWAITS, "needs a new pass"),
     "fail forgive blind": ("changed", AWAITS, "not measured"),
@@ -125,6 +132,24 @@ def test_the_report_and_after_use_one_judgement(story, status, note, why):
     assert why in reasons[0].detail if why else not reasons
     (row,) = recently_killed(kills, NOW, withdrawals=lambda _: withdrawals)
     assert bool(row.fixes) == (status == "needsFix")
+
+
+def test_a_rollback_leaves_the_later_finding_awaiting_its_retest():
+    assert report("drops setup paged rollback blind setup healthy").status == "changed"
+
+
+def test_what_a_rollback_reopens_is_listed_once():
+    web = report("loss setup loss rollback")
+    assert ([cause.code for cause in web.to_fix], web.to_retest) == (["losesData"], ())
+
+
+def test_a_rollback_finds_lost_data_behind_many_other_failures():
+    kills, revision, _ = play("loss setup loss setup kept rollback")
+    for number in range(10, 130):
+        at, setup = NOW - timedelta(minutes=number), Revision("", f"other {number}")
+        kills.append(replace(KILLS["fail"], id=setup.setup, at=at, revision=setup))
+    [web] = judge_workloads(Running({WEB: revision}), kills, NOW).workloads
+    assert [cause.code for cause in web.to_fix] == ["losesData"]
 
 
 @named_rows(

@@ -55,6 +55,10 @@ CONFIRMED = retest(passed=[DROPS])
             *(PATCHED, "needsFix", [DROPS], []),
         ),
         "rolled back": ([FAILED, CONFIRMED], OLD, "needsFix", [DROPS], []),
+        "rolled back after it came again": (
+            [FAILED, CONFIRMED, retest(PATCHED, drops(), days=2), retest(days=1, passed=[DROPS])],
+            *(OLD, "needsFix", [DROPS], []),
+        ),
         "lucky after a rollback": (
             [showed(20, check=DOWN), retest(days=10), retest(OLD)],
             *(OLD, "needsFix", ["notServed"], []),

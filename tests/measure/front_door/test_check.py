@@ -406,6 +406,18 @@ def test_a_failure_at_a_second_door_does_not_replace_that_at_the_first():
     assert progress(failed, *at_second).status == "changed"
 
 
+def test_a_failure_at_the_door_needs_a_pass_there_after_a_rollback():
+    at_door, passed = replace(showed(lagging(13)), weaknesses=()), showed(lagging(0))
+    inside = replace(SOUND, checks={WEB: replace(INSIDE, served=Served.NO)})
+    for retest, status in ((SOUND, "changed"), (passed, "passed")):
+        story = zip("abbac", (at_door, passed, inside, inside, retest), strict=True)
+        kills = (
+            kill(9 - day, shown=shown, revision=Revision(f"{day}", setup))
+            for day, (setup, shown) in enumerate(story)
+        )
+        assert Progress(assess(each).workloads[WEB] for each in kills).status == status
+
+
 def test_errors_at_the_door_that_a_witness_tolerates_do_not_hold_up_another_fix():
     intact = Witnessed(ok=500, lost=0, is_read_back=True, is_final=True, tolerance=30)
     lossy = replace(showed(lagging(13)), weaknesses=(), witnesses={WEB: replace(intact, lost=3)})
