@@ -156,7 +156,8 @@ class Progress:
         self._replaced: list[Finding] = []
         """The findings of other setups whose place a newer one has taken, for a rollback."""
         self._returning: dict[object, Finding] = {}
-        """Those of the present setup. They count as open, but close after their successor."""
+        """The replaced findings that a rollback has brought back. Each counts as open, but no kill
+        retests it while the finding that replaced it is unconfirmed."""
         self._withdrawals = sorted(withdrawals)  # those that the replay has yet to reach
         self.withdrawn_kinds: set[FailureKind] = set()
         """The kinds whose last failure was withdrawn, whether or not a pass has followed."""
@@ -311,6 +312,7 @@ class Progress:
                 self._returning[finding.key] = finding
             else:
                 self._replaced.append(finding)
+        # Calm kills of other setups say nothing about the callers that failed in this one.
         for finding in (self._returning | self._open).values():
             self._callers_since_calm |= finding.failed_callers
         self._open_returning()
@@ -354,6 +356,7 @@ class Progress:
         for key, finding in [*self._unconfirmed.items()]:
             if key not in in_doubt and finding.is_ruled_out_by(assessment):
                 self._confirmed[key] = self._unconfirmed.pop(key), assessment
+        # This kill also retests what returns now, which may put more causes in doubt.
         self._open_returning()
         self._retest_this_setup(assessment, self._list_causes_in_doubt(assessment))
         findings = [Finding(assessment, weakness) for weakness in assessment.stored_weaknesses]
