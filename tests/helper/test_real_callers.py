@@ -41,11 +41,14 @@ def grpc_every_15_seconds(server: Server) -> None:
 
 
 def grpc_out_of_streams(server: Server) -> None:
+    # Small calls: 100 KB may fill the server's socket before the streams run out.
+    request = b"x" * 200
     with server.freeze_with_channel() as call:
         pending = []
         for seconds in (2, 4, 6, 8, 10, LIMIT, HOLD):
-            with server.receiving(20 * 1000 if len(pending) < MAX_STREAMS else 0):
-                pending += [call.future(b"x" * 1000) for _ in range(20)]
+            for _ in range(MAX_STREAMS // 5):
+                with server.receiving(len(request) if len(pending) < MAX_STREAMS else 0):
+                    pending.append(call.future(request))
             server.read_until(seconds)
 
 
