@@ -25,7 +25,14 @@ class Scraper:
     def query(self, expression: str, at: float | None = None) -> list[Json]:
         """The series of an expression now, or at a Unix time. AssertionError if it is refused."""
         when = {} if at is None else {"time": at}
-        answer = self._client.post("/api/v1/query", data={"query": expression, **when})
+        return self._ask("query", expression, **when)
+
+    def query_range(self, expression: str, start: float, end: float, step: float) -> list[Json]:
+        """The series of an expression between two Unix times, as a chart asks for them."""
+        return self._ask("query_range", expression, start=start, end=end, step=step)
+
+    def _ask(self, path: str, expression: str, **times: float) -> list[Json]:
+        answer = self._client.post(f"/api/v1/{path}", data={"query": expression, **times})
         assert answer.status_code == 200, f"{expression}: {answer.text}"
         return answer.json()["data"]["result"]
 

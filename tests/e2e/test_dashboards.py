@@ -106,9 +106,10 @@ def check_counts(prometheus: Scraper, chaosd: Release) -> None:
     count = chaosd.ask("history", chaosd.shop, "--since", "1h")["count"]
     [tile] = prometheus.query(of_panel("Killed A").asked)
     last_step = time.time() // 300 * 300
-    steps = (last_step - 300 * ago for ago in range(12))
-    bars = [bar for at in steps for bar in prometheus.query(of_panel("Kills A").asked, at=at)]
-    assert int(tile["value"][1]) == sum(int(bar["value"][1]) for bar in bars) == count == 2
+    # One query, as in Grafana: asked alone, a bar misses a kill that was scraped after its end.
+    chart = prometheus.query_range(of_panel("Kills A").asked, last_step - 3300, last_step, 300)
+    bars = [int(height) for series in chart for _, height in series["values"]]
+    assert int(tile["value"][1]) == sum(bars) == count == 2
 
 
 def check_alert(prometheus: Scraper, shop: str, kill_id: str) -> None:
