@@ -45,7 +45,7 @@ class Scraper:
 
 @contextmanager
 def scraping(release: Release, folder: Path) -> Iterator[Scraper]:
-    """Scrape the release's present pods every second, and evaluate the alerts."""
+    """Scrape the release's present pods, and evaluate the alerts."""
     with (
         _api_proxy(release) as proxy,
         _prometheus([_target(pod, proxy) for pod in release.pods()], folder) as scraper,
@@ -69,7 +69,8 @@ def _api_proxy(release: Release) -> Iterator[str]:
 def _prometheus(targets: list[Json], folder: Path) -> AbstractContextManager[Scraper]:
     job = {"job_name": "chaosd", "honor_labels": True, "static_configs": targets}
     settings = {
-        "global": {"scrape_interval": "1s", "evaluation_interval": "5s"},
+        # A scrape times out after its interval at most, and then all of its series are gone.
+        "global": {"scrape_interval": "10s", "evaluation_interval": "5s"},
         "rule_files": [str(ALERTS)],
         "scrape_configs": [job],
     }

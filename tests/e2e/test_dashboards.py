@@ -3,6 +3,7 @@
 import time
 from pathlib import Path
 
+from chaosd.daemon.evidence_watch import RETRY_SECONDS
 from tests.e2e.cluster import PATIENCE, Cluster
 from tests.e2e.manifests import Json, Workload, python
 from tests.e2e.release import Release
@@ -148,6 +149,7 @@ def check_evidence(prometheus: Scraper, chaosd: Release) -> None:
             for series in kills
         }
 
-    until(lambda: read() == expected, read, PATIENCE)
+    # After a read that was slow or has failed, chaosd leaves the gauges alone for minutes.
+    until(lambda: read() == expected, read, RETRY_SECONDS + PATIENCE)
     [untested] = prometheus.query('chaosd_workload_untested{opted_in="true"}')
     assert untested["metric"]["workload"] == SPARED.name
