@@ -6,6 +6,7 @@ scheduler and the kubelets take time.
 
 import hashlib
 import heapq
+import re
 from collections import OrderedDict, deque
 from collections.abc import Callable
 from datetime import datetime, timedelta
@@ -51,6 +52,7 @@ HASH_LABEL = "pod-template-hash"
 """On a ReplicaSet of a Deployment and its pods: the last part of its name."""
 REVISION_LABEL = "controller-revision-hash"
 """On a pod: the template that it was made from."""
+_REVISION_NUMBER = "deployment.kubernetes.io/revision"
 WORKLOADS = (REPLICA_SETS, STATEFUL_SETS, DAEMON_SETS, JOBS, DEPLOYMENTS)
 ORDER = ("pods", "nodes", *WORKLOADS, PDBS, SERVICES)
 """Kinds are worked on in this order, so that a budget is computed once for many pods."""
@@ -190,6 +192,8 @@ def reconcile_pods(cluster: Cluster, kind: str, workload: Json) -> None:
     meta = workload["metadata"]
     spec = workload["spec"]
     revision = template_hash(spec["template"])
+    if kind == STATEFUL_SETS:
+        revision = f"{meta['name']}-{revision}"
     pods = cluster.dependents_of(meta["uid"], "pods")
     active = [pod for pod in pods if is_active(pod)]
     count = pods_wanted(workload, pods) if kind == JOBS else spec.get("replicas", 1)
@@ -229,12 +233,15 @@ def reconcile_pods(cluster: Cluster, kind: str, workload: Json) -> None:
 def _write_status(cluster: Cluster, kind: str, workload: Json, revision: str, count: int) -> None:
     """Write the status fields of every kind of workload; each reader picks those of its kind."""
     meta = workload["metadata"]
-    active = [pod for pod in cluster.dependents_of(meta["uid"], "pods") if is_active(pod)]
+    pods = cluster.dependents_of(meta["uid"], "pods")
+    active = [pod for pod in pods if is_active(pod)]
     ready = sum(map(is_ready, active))
     revisions = [_revision(pod, revision) for pod in active]
     status = {
         **(workload.get("status") or {}),
-        **dict.fromkeys(("replicas", "currentNumberScheduled", "active"), len(active)),
+        # Only a StatefulSet counts a terminating pod, whose name no other can have yet.
+        "replicas": len(pods if kind == STATEFUL_SETS else active),
+        **dict.fromkeys(("currentNumberScheduled", "active"), len(active)),
         **dict.fromkeys(("readyReplicas", "numberReady", "ready"), ready),
         **dict.fromkeys(("availableReplicas", "numberAvailable"), ready),
         **dict.fromkeys(("updatedReplicas", "updatedNumberScheduled"), revisions.count(revision)),
@@ -267,12 +274,16 @@ def reconcile_deployment(cluster: Cluster, deployment: Json) -> None:
     template["metadata"]["labels"] |= label
     selector.setdefault("matchLabels", {}).update(label)
     wanted = {"replicas": spec["replicas"], "selector": selector, "template": template}
+    number = {_REVISION_NUMBER: _revision_number(replica_sets, template)}
     if replica_sets:
-        replica_set = cluster.put(REPLICA_SETS, {**replica_sets[0], "spec": wanted})
+        replica_set = cluster.put(
+            REPLICA_SETS, _annotated({**replica_sets[0], "spec": wanted}, number)
+        )
     else:
         metadata = {
             "name": name,
             "namespace": meta["namespace"],
+            "annotations": number,
             "labels": template["metadata"]["labels"],
             "ownerReferences": [owner_reference("apps/v1", "Deployment", deployment)],
         }
@@ -285,7 +296,23 @@ def reconcile_deployment(cluster: Cluster, deployment: Json) -> None:
     is_available = status.get("availableReplicas", 0) >= needed
     reason = "MinimumReplicasAvailable" if is_available else "MinimumReplicasUnavailable"
     set_condition(copy, "Available", str(is_available), cluster.now(), reason=reason)
-    cluster.put(DEPLOYMENTS, copy)
+    cluster.put(DEPLOYMENTS, _annotated(copy, number))
+
+
+def _revision_number(replica_sets: list[Json], template: Json) -> str:
+    """The number of a Deployment's template. Each change takes the next one, even a rollback."""
+    if not replica_sets:
+        return "1"
+    newest = replica_sets[0]
+    text = (newest["metadata"].get("annotations") or {}).get(_REVISION_NUMBER, "")
+    number = int(text) if re.fullmatch(r"[0-9]{1,18}", text) else 1
+    return str(number + (template_hash(newest["spec"]["template"]) != template_hash(template)))
+
+
+def _annotated(item: Json, annotations: dict[str, str]) -> Json:
+    meta = item["metadata"]
+    merged = {**(meta.get("annotations") or {}), **annotations}
+    return {**item, "metadata": {**meta, "annotations": merged}}
 
 
 def template_hash(template: Json) -> str:
@@ -316,11 +343,15 @@ def create_pod(
         spec.setdefault("volumes", []).append({"name": volume, "persistentVolumeClaim": claim})
     if node:
         spec["nodeName"] = node
+    labels = {REVISION_LABEL: revision, **template["metadata"]["labels"]}
+    if kind == STATEFUL_SETS:
+        labels["statefulset.kubernetes.io/pod-name"] = name
+        labels["apps.kubernetes.io/pod-index"] = name.rpartition("-")[2]
     pod: Json = {
         "metadata": {
             "name": name or f"{meta['name'][:57]}-{cluster.suffix()}",
             "namespace": meta["namespace"],
-            "labels": {REVISION_LABEL: revision, **template["metadata"]["labels"]},
+            "labels": labels,
             "annotations": template["metadata"].get("annotations") or {},
             "ownerReferences": [owner_reference(resource.api_version, resource.kind, owner)],
         },

@@ -66,8 +66,7 @@ class Shop:
 def test_a_stuck_caller_is_named_once(settings):
     shop = Shop(replicas=3, **settings)
     (caller,) = shop.callers().seen
-    release = shop.pod["metadata"]["labels"]["controller-revision-hash"]
-    assert (caller.workload, caller.owner, caller.release) == (CHECKOUT, "payments", release)
+    assert (caller.workload, caller.owner, caller.release) == (CHECKOUT, "payments", "1")
     assert caller.is_at_fault
 
 

@@ -1,0 +1,67 @@
+"""What the controllers of workloads write: on their pods, in their status, and about releases."""
+
+from tests.contract.manifests import Json, deployment, stateful_set
+from tests.contract.site import Place
+from tests.support.waiting import until
+
+REVISION = "deployment.kubernetes.io/revision"
+
+
+def image(tag: int) -> Json:
+    containers = [{"name": "main", "image": f"registry.example/web:{tag}"}]
+    return {"spec": {"template": {"spec": {"containers": containers}}}}
+
+
+def observed(place: Place, plural: str) -> Json:
+    """Wait until the controller has seen the newest generation of `web`, and return that."""
+
+    def ask() -> Json | None:
+        item = place.get(plural, "web")
+        assert item is not None
+        is_seen = item.get("status", {}).get("observedGeneration") == item["metadata"]["generation"]
+        return item if is_seen else None
+
+    return until(ask)
+
+
+def test_the_pods_of_a_stateful_set_have_their_name_index_and_revision(place: Place) -> None:
+    revision = place.workload("statefulsets", stateful_set("web"))["status"]["updateRevision"]
+    assert revision.startswith("web-")
+    labels = {pod["metadata"]["name"]: pod["metadata"]["labels"] for pod in place.pods()}
+    assert labels == {
+        f"web-{index}": {
+            "app": "web",
+            "statefulset.kubernetes.io/pod-name": f"web-{index}",
+            "apps.kubernetes.io/pod-index": str(index),
+            "controller-revision-hash": revision,
+        }
+        for index in range(2)
+    }
+
+
+def test_a_stateful_set_counts_a_terminating_pod_but_not_as_updated(place: Place) -> None:
+    place.workload("statefulsets", stateful_set("web", 3))
+    name = place.held(place.pod())["metadata"]["name"]
+    place.admin.ok("DELETE", place.path("pods", name))
+    until(lambda: observed(place, "statefulsets")["status"]["updatedReplicas"] == 2)
+    assert observed(place, "statefulsets")["status"]["replicas"] == 3
+    place.release(name)
+
+
+def test_each_template_of_a_deployment_gets_the_next_number_even_at_a_rollback(
+    place: Place,
+) -> None:
+    place.workload("deployments", deployment("web"))
+    numbers = []
+    for change in ({}, image(2), {"spec": {"replicas": 3}}, image(1)):
+        place.patch("deployments", "web", change)
+        numbers.append(observed(place, "deployments")["metadata"]["annotations"][REVISION])
+    assert numbers == ["1", "2", "2", "3"]
+    parts = place.admin.ok("GET", place.path("replicasets"))["items"]
+    assert max(part["metadata"]["annotations"][REVISION] for part in parts) == "3"
+
+
+def test_a_copied_deployment_starts_at_the_first_number(place: Place) -> None:
+    manifest = deployment("web")
+    manifest["metadata"]["annotations"] = {REVISION: "7"}
+    assert place.workload("deployments", manifest)["metadata"]["annotations"][REVISION] == "1"
