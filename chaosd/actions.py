@@ -6,6 +6,7 @@ No field has a default, so a new action has to answer every question. What a pod
 
 from datetime import timedelta
 from enum import Enum, auto
+from math import inf
 
 from msgspec import Struct
 
@@ -24,6 +25,16 @@ class Hit(Enum):
     MACHINE = auto()
     """A node's machine goes down."""
     OTHER = auto()
+
+
+class Effect(Enum):
+    """What happens to a pod's processes. Harm is foreseen from this, and failures are compared."""
+
+    STOPS_GRACEFULLY = auto()
+    STOPS_ABRUPTLY = auto()
+    """They get less time to shut down than the pod asks for, or none."""
+    HANGS = auto()
+    IS_CUT_OFF = auto()
 
 
 class Need(Enum):
@@ -97,6 +108,17 @@ class ActionFacts(Struct, frozen=True, kw_only=True):
     def ends_container(self) -> bool:
         """Whether it ends a container, which the kubelet then starts again."""
         return self.keeps_pod and not self.lasts
+
+    @property
+    def effect(self) -> Effect | None:
+        """What its own step does to a pod; None if that isn't known, as for a plug-in."""
+        if self.hangs:
+            return Effect.HANGS
+        if self.isolates:
+            return Effect.IS_CUT_OFF
+        if self.is_graceful:
+            return Effect.STOPS_GRACEFULLY
+        return Effect.STOPS_ABRUPTLY if self.ends_container or self.stops_machine else None
 
     @property
     def may_need_helper(self) -> bool:
@@ -280,6 +302,23 @@ def facts_of_policy(policy: Policy) -> ActionFacts:
 def skips_drain(policy: Policy) -> bool:
     """Whether a policy takes a machine down with all its pods on it."""
     return facts_of_policy(policy).stops_machine and policy.pdb is BudgetMode.BYPASS
+
+
+def find_effect(facts: ActionFacts, *, without_drain: bool) -> Effect | None:
+    """What an action does to the pods that it is aimed at. A drain moves them off a machine."""
+    return Effect.STOPS_GRACEFULLY if facts.stops_machine and not without_drain else facts.effect
+
+
+def cuts_grace_period(policy: Policy, asked: float) -> bool:
+    """Whether a policy gives less time to a pod that has ``asked`` for so many seconds to stop."""
+    grace = policy.grace_period_seconds
+    return grace is not None and grace < asked
+
+
+def list_effects(policy: Policy) -> set[Effect | None]:
+    """All that a policy may do to a pod, whatever grace period that asks for."""
+    effect = find_effect(facts_of_policy(policy), without_drain=skips_drain(policy))
+    return {effect, Effect.STOPS_ABRUPTLY} if cuts_grace_period(policy, inf) else {effect}
 
 
 def check_of_policy(policy: Policy) -> CheckName:

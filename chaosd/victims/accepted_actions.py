@@ -2,12 +2,12 @@
 
 from collections.abc import Iterable, Mapping
 
+from chaosd.actions import cuts_grace_period
 from chaosd.config.model import Action, Policy, TargetKind
 from chaosd.k8s import owner_keys
 from chaosd.k8s.owner_values import parse_list
 from chaosd.k8s.pods import Pod
 from chaosd.reasons import Code, Reason, Reasons
-from chaosd.victims.hit import cuts_grace_period
 from chaosd.victims.kinds import KINDS
 
 _KEY = owner_keys.ACTIONS
@@ -35,7 +35,7 @@ def describe_bad_actions(text: str) -> str | None:
 def _needed_actions(policy: Policy, pod: Pod | None) -> list[Action]:
     """What an owner must accept. An eviction that cuts the pod's grace period is a crash too."""
     needed = [policy.action]
-    if pod and cuts_grace_period(policy, pod):
+    if pod and cuts_grace_period(policy, pod.grace_seconds):
         needed.append(Action.CRASH)
     return needed
 

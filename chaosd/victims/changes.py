@@ -9,6 +9,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from chaosd.actions import Effect
 from chaosd.api_client.cluster import FENCED
 from chaosd.api_client.nesting import without_deep_values
 from chaosd.api_client.resources import WORKLOADS
@@ -21,7 +22,7 @@ from chaosd.text import clipped
 from chaosd.victims.budgets import budget_reasons, budgets_after_eviction
 from chaosd.victims.consent import foresee_harms
 from chaosd.victims.eligibility import job_reasons
-from chaosd.victims.hit import Effect, Hit
+from chaosd.victims.hit import Hit
 from chaosd.victims.pod.drawn import DrawnWorkload
 from chaosd.victims.pod.eviction import fence_victim, result_after_conflict
 from chaosd.victims.pod.target import PodTarget

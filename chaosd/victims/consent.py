@@ -12,7 +12,7 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 
 import msgspec
 
-from chaosd.actions import facts_of_policy, skips_drain
+from chaosd.actions import Effect, facts_of_policy, list_effects, skips_drain
 from chaosd.config.model import Action, Policy, TargetKind
 from chaosd.history.revision import FullTemplateSpec
 from chaosd.k8s.budgets import Budget
@@ -26,7 +26,7 @@ from chaosd.ledger.verbs import verb
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import listed
 from chaosd.victims.etcd.placement import declared_pods
-from chaosd.victims.hit import Effect, Hit
+from chaosd.victims.hit import Hit
 from chaosd.victims.target import Scope
 from chaosd.victims.witness.claims import named_witness
 
@@ -214,8 +214,7 @@ def template_reasons(
 
 def may_stop_abruptly(policy: Policy) -> bool:
     """Whether a policy for pods may give one less time to shut down than it asks for."""
-    is_harsh = facts_of_policy(policy).keeps_pod or policy.grace_period_seconds is not None
-    return policy.target is TargetKind.POD and is_harsh
+    return policy.target is TargetKind.POD and list_effects(policy) != {Effect.STOPS_GRACEFULLY}
 
 
 def may_need_consent(policy: Policy, workload: WorkloadKey) -> bool:

@@ -4,24 +4,13 @@ So a drain's eviction and a policy's eviction get the same answer in :mod:`chaos
 """
 
 from collections.abc import Sequence
-from enum import Enum, auto
 
 from msgspec import Struct
 
-from chaosd.actions import ActionFacts
+from chaosd.actions import ActionFacts, Effect, cuts_grace_period
 from chaosd.config.model import Policy
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
-
-
-class Effect(Enum):
-    """What happens to a pod's processes."""
-
-    STOPS_GRACEFULLY = auto()
-    STOPS_ABRUPTLY = auto()
-    """They get less time to shut down than the pod asks for, or none."""
-    HANGS = auto()
-    IS_CUT_OFF = auto()
 
 
 class Hit(Struct, frozen=True):
@@ -46,14 +35,8 @@ class Hit(Struct, frozen=True):
         cls, facts: ActionFacts, policy: Policy, workload: Workload, victims: Sequence[Pod]
     ) -> Hit:
         """Describe what a step with these ``facts`` does to its victims, under a policy."""
-        is_hurried = any(cuts_grace_period(policy, pod) for pod in victims)
-        if facts.hangs:
-            effect = Effect.HANGS
-        elif facts.isolates:
-            effect = Effect.IS_CUT_OFF
-        elif facts.is_graceful and not is_hurried:
-            effect = Effect.STOPS_GRACEFULLY
-        else:
+        effect = facts.effect or Effect.STOPS_ABRUPTLY
+        if facts.is_graceful and any(cuts_grace_period(policy, it.grace_seconds) for it in victims):
             effect = Effect.STOPS_ABRUPTLY
         return cls(workload, victims, effect, not facts.keeps_pod, facts.stops_machine)
 
@@ -66,9 +49,3 @@ class Hit(Struct, frozen=True):
     def is_hurried(self) -> bool:
         """Whether only the policy's ``gracePeriodSeconds`` makes it abrupt."""
         return self.is_abrupt and self.is_replaced and not self.dies_with_node
-
-
-def cuts_grace_period(policy: Policy, pod: Pod) -> bool:
-    """Whether a policy gives a pod less time to shut down than it asks for."""
-    grace = policy.grace_period_seconds
-    return grace is not None and grace < pod.grace_seconds

@@ -5,22 +5,12 @@ just the same way, and so does a ``take``, so both would repeat the failure. A c
 it would repeat a failure that web had when its node died. All that spares a victim asks here.
 """
 
-from enum import Enum, auto
-
-from chaosd.actions import ActionFacts, facts_of, facts_of_policy, skips_drain
+from chaosd.actions import Effect, facts_of, find_effect, list_effects, skips_drain
 from chaosd.config.model import Policy, TargetKind
 from chaosd.evidence.selection.failure import Failure
 from chaosd.evidence.weakness_table import FixPlace
 from chaosd.history.kinds import intended_kind
 from chaosd.ledger.failure_kind import Extent, FailureKind
-
-
-class _Stop(Enum):
-    """How a pod stops serving."""
-
-    GRACEFUL = auto()
-    ABRUPT = auto()
-    HANG = auto()
 
 
 def would_repeat(policy: Policy, kind: FailureKind, failure: Failure) -> bool:
@@ -38,8 +28,10 @@ def would_repeat(policy: Policy, kind: FailureKind, failure: Failure) -> bool:
     # A workload that can't start from nothing may meet that in any kill of several pods.
     has_stayed_down = kind.extent is Extent.ALL and not failure.has_recovered
     extent = Extent.SEVERAL if failure.took_several or has_stayed_down else kind.extent
-    stop = _find_stop(past, without_drain=failure.without_drain)
-    return stop is not None and stop in _list_stops(policy) and _may_take(policy, extent)
+    effect = find_effect(past, without_drain=failure.without_drain)
+    # A cut is like no other kill, and neither is one whose effect isn't known.
+    is_comparable = effect not in (None, Effect.IS_CUT_OFF)
+    return is_comparable and effect in list_effects(policy) and _may_take(policy, extent)
 
 
 def is_same_action(policy: Policy, kind: FailureKind) -> bool:
@@ -50,22 +42,7 @@ def is_same_action(policy: Policy, kind: FailureKind) -> bool:
 
 def evicts(policy: Policy) -> bool:
     """Whether a policy evicts pods, by itself or in a drain."""
-    return _Stop.GRACEFUL in _list_stops(policy)
-
-
-def _find_stop(facts: ActionFacts, *, without_drain: bool) -> _Stop | None:
-    """Say how an action stops a pod; None if it is like no other, as a cut or a plug-in's."""
-    if facts.ends_container or without_drain:
-        return _Stop.ABRUPT
-    if facts.is_graceful or facts.stops_machine:
-        return _Stop.GRACEFUL
-    return _Stop.HANG if facts.hangs else None
-
-
-def _list_stops(policy: Policy) -> tuple[_Stop | None, ...]:
-    stop = _find_stop(facts_of_policy(policy), without_drain=skips_drain(policy))
-    # A pod that needs longer than the policy's grace period ends by SIGKILL.
-    return (stop,) if policy.grace_period_seconds is None else (stop, _Stop.ABRUPT)
+    return Effect.STOPS_GRACEFULLY in list_effects(policy)
 
 
 def _may_take(policy: Policy, extent: Extent) -> bool:
