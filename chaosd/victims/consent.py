@@ -8,14 +8,13 @@ etcd cluster has a guard of its own, and needs no consent. The draw, the last ch
 all ask here. What a witness then allows is in :mod:`chaosd.victims.witness.claims`.
 """
 
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 
 import msgspec
 
 from chaosd.actions import Effect, facts_of_policy, list_effects, skips_drain
 from chaosd.config.model import Action, Policy, TargetKind
 from chaosd.history.revision import FullTemplateSpec
-from chaosd.k8s.budgets import Budget
 from chaosd.k8s.data import has_data_in_pod, is_stateful_set, keeps_data
 from chaosd.k8s.meta import ObjectMeta, WorkloadKey
 from chaosd.k8s.owner_keys import ACTIONS, ALLOW_DATA_LOSS, ALLOW_OUTAGE, has_consent, read_key
@@ -146,16 +145,6 @@ def _job_loss_reason(policy: Policy, hit: Hit, sign: str) -> Reason:
         f" {ACTIONS} must list {action}, or it needs a witness"
     )
     return Reason(Code.JOB_LOSS_NOT_ALLOWED, detail)
-
-
-def is_outage(lost: int, ready: int, budgets: Iterable[tuple[Budget, int]]) -> bool:
-    """Whether a drain that evicts ``lost`` of a workload's ``ready`` pods leaves it none.
-
-    ``budgets`` has those that the drain respects, each with how many of the lost pods it covers.
-    """
-    return ready <= lost and all(
-        covered <= budget.status.disruptions_allowed for budget, covered in budgets
-    )
 
 
 def needs_a_serving_pod(scope: Scope, workload: Workload | None, pods: Sequence[Pod]) -> bool:

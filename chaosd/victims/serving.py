@@ -1,22 +1,40 @@
-"""What still serves if a pod goes: the one place that decides it, for every action on pods.
+"""Whether a workload can do without some of its pods: the one place that decides it.
 
-It is asked at the draw, at the last check, while a helper is pending, and while a fault lasts. Only
-:class:`TaintedNodes` reads the cluster.
+It is asked for one pod, a ``take`` and a node alike: at the draw, at the last check, while a helper
+is pending, and while a fault lasts. Who may consent to an outage differs, so the callers ask that.
 
 A fault ends even if it has itself made the other pods unready. A freeze that so ends within its
 tolerance isn't measured, so ``spareFailed`` doesn't prevent the next one. A broken pod doesn't
 serve, and uses one disruption of its budget.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 
 from chaosd.actions import facts_of_policy
+from chaosd.api_client.cluster import ClusterClient
+from chaosd.k8s.budgets import Budget
+from chaosd.k8s.nodes import Node
 from chaosd.k8s.pods import Pod
 from chaosd.reasons import Code, Reason, Reasons
-from chaosd.victims.majority import majority_reason
+from chaosd.victims.majority import majority_reason, pods_to_keep
 from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Scope
 from chaosd.victims.workloads import WorkloadPods
+
+
+def is_serving(pod: Pod) -> bool:
+    """Whether a pod is Ready, and stays."""
+    return pod.ready and not (pod.deleting or pod.finished)
+
+
+def is_outage(lost: int, ready: int, budgets: Iterable[tuple[Budget, int]]) -> bool:
+    """Whether a drain that evicts ``lost`` of a workload's ``ready`` pods leaves it none.
+
+    ``budgets`` has those that the drain respects, each with how many of the lost pods it covers.
+    """
+    return ready <= lost and all(
+        covered <= budget.status.disruptions_allowed for budget, covered in budgets
+    )
 
 
 def find_broken_pod(scope: Scope, members: WorkloadPods) -> Pod | None:
@@ -27,31 +45,10 @@ def find_broken_pod(scope: Scope, members: WorkloadPods) -> Pod | None:
     return next((pod for pod in members.pods if broken.is_still(pod) and not pod.finished), None)
 
 
-def list_serving(scope: Scope, members: WorkloadPods, without: Collection[str] = ()) -> list[Pod]:
+def list_serving(scope: Scope, members: WorkloadPods, without: Container[str] = ()) -> list[Pod]:
     """List the pods that are Ready, stay, and aren't broken, ``without`` those with these UIDs."""
     broken = find_broken_pod(scope, members)
-    return [
-        pod
-        for pod in members.pods
-        if pod.ready and not (pod.deleting or pod.finished or pod is broken or pod.uid in without)
-    ]
-
-
-def count_serving(scope: Scope, members: WorkloadPods, without: Collection[str] = ()) -> int:
-    """Count the pods of :func:`list_serving`, whatever the taints of their nodes."""
-    return len(list_serving(scope, members, without))
-
-
-def lost_majority_reasons(
-    scope: Scope, members: WorkloadPods, victim_uids: Collection[str], nodes: TaintedNodes
-) -> Reasons:
-    """Why a StatefulSet needs these pods for its majority. Raises CallFailed."""
-    remaining = list_serving(scope, members, without=victim_uids)
-    if len(remaining) == count_serving(scope, members):
-        return ()
-    if reason := majority_reason(members.workload, len(remaining)):
-        return (reason,)
-    return nodes.reasons(members.workload, remaining, at_least=0)
+    return [it for it in members.pods if is_serving(it) and not (it is broken or it.uid in without)]
 
 
 def broken_pod_reasons(scope: Scope, workloads: Sequence[WorkloadPods], victim_uid: str) -> Reasons:
@@ -68,35 +65,73 @@ def broken_pod_reasons(scope: Scope, workloads: Sequence[WorkloadPods], victim_u
     return tuple(reasons)
 
 
-def outage_reasons(
-    scope: Scope,
-    members: WorkloadPods,
-    siblings: Sequence[WorkloadPods],
-    victim_uid: str,
-    desired: int,
-    nodes: TaintedNodes,
-) -> Reasons:
-    """Why the workload can't do without this one pod now. Raises CallFailed.
+class OutageCheck:
+    """Says why a workload needs the pods with some UIDs. Its methods raise CallFailed.
 
-    ``siblings`` can take over for it. ``desired`` is how many pods it wanted at the draw.
+    It reads each node at most once, so it serves one decision. The other arguments are those of
+    :class:`TaintedNodes`.
     """
-    if broken := broken_pod_reasons(scope, (members, *siblings), victim_uid):
-        return broken
-    remaining = list_serving(scope, members, without=[victim_uid])
-    left = len(remaining)
-    others_wanted = max(desired, members.workload.desired or 0) - 1
-    # An isolated pod's locks and delayed writes can hurt the others, which must carry its load.
-    if facts_of_policy(scope.policy).isolates and left < others_wanted:
-        return (Reason(Code.NOT_ALL_READY, f"{left} of the {others_wanted} other pods are Ready"),)
-    is_only_pod = others_wanted < 1 and not siblings
-    if is_only_pod and scope.policy.select.min_replicas <= 1:
+
+    def __init__(
+        self,
+        reads: ClusterClient,
+        scope: Scope,
+        drained: str | None = None,
+        *,
+        is_draw: bool = False,
+        known: Mapping[str, Node] = frozendict(),
+    ) -> None:
+        self._scope = scope
+        self._nodes = TaintedNodes(reads, scope, drained, is_draw=is_draw, known=known)
+
+    def one_pod_reasons(
+        self, members: WorkloadPods, siblings: Sequence[WorkloadPods], uid: str, desired: int
+    ) -> Reasons:
+        """Why a policy for pods can't take this one. ``desired`` pods were wanted at the draw."""
+        scope = self._scope
+        if broken := broken_pod_reasons(scope, (members, *siblings), uid):
+            return broken
+        left = len(list_serving(scope, members, without=[uid]))
+        others_wanted = max(desired, members.workload.desired or 0) - 1
+        # An isolated pod's locks and delayed writes can hurt the others, which must carry its load.
+        if facts_of_policy(scope.policy).isolates and left < others_wanted:
+            detail = f"{left} of the {others_wanted} other pods are Ready"
+            return (Reason(Code.NOT_ALL_READY, detail),)
+        is_only_pod = others_wanted < 1 and not siblings
+        if is_only_pod and scope.policy.select.min_replicas <= 1:
+            return ()
+        is_last = self.last_pod_reasons(members, [uid], siblings=siblings)
+        return is_last or self.majority_reasons(members, [uid])
+
+    def last_pod_reasons(
+        self,
+        members: WorkloadPods,
+        uids: Container[str],
+        if_none_left: Reasons = (),
+        siblings: Sequence[WorkloadPods] = (),
+    ) -> Reasons:
+        """Why no other pod will serve. ``siblings`` can take over for the workload.
+
+        ``if_none_left`` replaces the usual reason, where some consent would allow that outage.
+        """
+        key = members.workload.key
+        others = [pod for it in (members, *siblings) for pod in list_serving(self._scope, it, uids)]
+        if not others:
+            return if_none_left or (Reason(Code.LAST_SERVING_POD, f"no other pod of {key} serves"),)
+        _, threat = self._nodes.count_kept(others, needed=1)
+        detail = f"chaosd found no other pod of {key} to rely on: {threat}"
+        return (Reason(Code.LAST_SERVING_POD, detail),) if threat else ()
+
+    def majority_reasons(
+        self, members: WorkloadPods, uids: Container[str], later: int = 0
+    ) -> Reasons:
+        """Why too few pods would be left to vote, if ``later`` more go. Siblings have no vote."""
+        workload = members.workload
+        others = list_serving(self._scope, members, uids)
+        if no_majority := majority_reason(workload, len(others) - later):
+            return (no_majority,)
+        # The pods that go later still count here. Each of those steps is checked in its turn.
+        kept, threat = self._nodes.count_kept(others, pods_to_keep(workload))
+        if threat and (no_majority := majority_reason(workload, kept)):
+            return (Reason(no_majority.code, f"{threat}. Without it, {no_majority.detail}"),)
         return ()
-    of_siblings = [pod for sibling in siblings for pod in list_serving(scope, sibling)]
-    if not (remaining or of_siblings):
-        return (Reason(Code.LAST_SERVING_POD, f"no other pod of {members.workload.key} serves"),)
-    if no_majority := majority_reason(members.workload, left):
-        return (no_majority,)
-    # Siblings can serve for it, but have no vote in its majority.
-    return nodes.reasons(members.workload, remaining + of_siblings) or nodes.reasons(
-        members.workload, remaining, at_least=0
-    )

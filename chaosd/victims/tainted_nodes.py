@@ -14,9 +14,6 @@ from chaosd.calls import Forbidden
 from chaosd.k8s.nodes import DRAIN_TAINTS, Node
 from chaosd.k8s.pods import Pod, Taint
 from chaosd.k8s.scheduling import CORDON, are_tolerated
-from chaosd.k8s.workloads import Workload
-from chaosd.reasons import Code, Reason, Reasons
-from chaosd.victims.majority import majority_reason, pods_to_keep
 from chaosd.victims.target import Scope
 
 _MAX_NODES = 10
@@ -46,14 +43,12 @@ class TaintedNodes:
         self._drained = drained
         self._nodes: dict[str, Node | None] = dict(known)
 
-    def reasons(self, workload: Workload, remaining: Iterable[Pod], at_least: int = 1) -> Reasons:
-        """Why too few of the ``remaining`` pods are on nodes that keep them. Raises CallFailed.
+    def count_kept(self, remaining: Iterable[Pod], needed: int) -> tuple[int, str | None]:
+        """Count the pods whose nodes keep them, and say why if that is fewer than ``needed``.
 
-        The workload needs ``at_least`` so many, and a StatefulSet its majority. The nodes with the
-        most pods are read first, and only until the answer is known. Pods beyond ``_MAX_NODES``
-        count, unless none on the nodes that were read does.
+        The nodes with the most pods are read first, and only until the answer is known. Pods beyond
+        ``_MAX_NODES`` count, unless none on the nodes that were read does. Raises CallFailed.
         """
-        needed = max(at_least, pods_to_keep(workload))
         by_node: dict[str, list[Pod]] = {}
         for pod in remaining:
             by_node.setdefault(pod.node, []).append(pod)
@@ -65,17 +60,9 @@ class TaintedNodes:
             threats = [self._read_threat(pod) for pod in by_node[name]]
             kept += threats.count(None)
             if kept and kept + unread >= needed:
-                return ()
+                return kept + unread, None
             first_threat = first_threat or next(filter(None, threats), None)
-        if first_threat is None:
-            return ()
-        if not kept and at_least:
-            detail = f"chaosd found no other pod of {workload.key} to rely on: {first_threat}"
-            return (Reason(Code.LAST_SERVING_POD, detail),)
-        no_majority = majority_reason(workload, kept + unread if kept else 0)
-        if no_majority is None:
-            return ()
-        return (Reason(no_majority.code, f"{first_threat}. Without it, {no_majority.detail}"),)
+        return kept + unread if kept else 0, first_threat
 
     def _read_threat(self, pod: Pod) -> str | None:
         """Say in a clause why the pod may soon be gone; None if its node shows no such sign."""

@@ -12,7 +12,7 @@ from chaosd.reasons import Code, Reasons
 from chaosd.victims.eligibility import Filter, unhealthy_reasons
 from chaosd.victims.opt_in import UNMARKED, OptInState
 from chaosd.victims.pod.drawn import DrawnWorkload
-from chaosd.victims.tainted_nodes import TaintedNodes
+from chaosd.victims.serving import OutageCheck
 from tests.support.tables import named_rows
 from tests.victims.node_subjects import DRAINED
 from tests.victims.subjects import (
@@ -34,7 +34,8 @@ BARE = Select(kinds=("Pod",), min_replicas=1)
 
 def drawn(by: Filter, of: Workload, namespace: OptInState | None = UNMARKED) -> DrawnWorkload:
     """A workload without any pods."""
-    return DrawnWorkload(of, (), namespace=namespace, rules=by, nodes=TaintedNodes(None, by.scope))
+    check = OutageCheck(None, by.scope)
+    return DrawnWorkload(of, (), namespace=namespace, rules=by, outage_check=check)
 
 
 def judged(

@@ -12,8 +12,7 @@ from chaosd.reasons import Code
 from chaosd.sandbox.access import Denial
 from chaosd.sandbox.pods import Timings
 from chaosd.victims.pod.target import PodTarget
-from chaosd.victims.serving import count_serving, outage_reasons
-from chaosd.victims.tainted_nodes import TaintedNodes
+from chaosd.victims.serving import OutageCheck, list_serving
 from chaosd.victims.workloads import read_workload
 from tests.support import scenarios
 from tests.support.consent import TO_LOST_DATA, TO_LOST_JOBS
@@ -199,9 +198,9 @@ def test_a_sibling_has_no_vote_in_the_majority(is_tainted):
         for name in ("web", "second")
     )
     victim = next(pod for pod in web.pods if pod.name == "web-0")
-    assert count_serving(scope(lab), second) == 1
-    nodes = TaintedNodes(lab.reads, scope(lab))
-    (reason,) = outage_reasons(scope(lab), web, [second], victim.uid, 3, nodes)
+    assert len(list_serving(scope(lab), second)) == 1
+    check = OutageCheck(lab.reads, scope(lab))
+    (reason,) = check.one_pod_reasons(web, [second], victim.uid, 3)
     assert reason.code is Code.OUTAGE_NOT_ALLOWED
     assert "would keep 1 of 3 pods" in reason.detail
 

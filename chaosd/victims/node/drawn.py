@@ -48,8 +48,8 @@ from chaosd.victims.node.recovery import pool_lock
 from chaosd.victims.node.switchover import standby_reasons, unplanned_reasons
 from chaosd.victims.opt_in import opt_in_state
 from chaosd.victims.pod.workers import HasRoute, read_harms
-from chaosd.victims.serving import count_serving, list_serving, lost_majority_reasons
-from chaosd.victims.tainted_nodes import TaintedNodes, find_blocking_taint
+from chaosd.victims.serving import OutageCheck, list_serving
+from chaosd.victims.tainted_nodes import find_blocking_taint
 from chaosd.victims.target import Examined, Impact, Scope, node_victim
 from chaosd.victims.timing import CONTROL_PLANE_LOCK
 from chaosd.victims.unseen import read_budgets
@@ -230,7 +230,9 @@ class DrawnNode:
             workload = contents.workloads.get(key)
             wants_several = workload is not None and (workload.desired or 0) > 1
             members = read_workload(self._reads, key) if wants_several else None
-            return None if not members or members.uncounted else count_serving(self._scope, members)
+            if members is None or members.uncounted:
+                return None
+            return len(list_serving(self._scope, members))
 
         return find_last_pods(
             contents.owned,
@@ -249,7 +251,7 @@ class DrawnNode:
         tainted = [
             it for it in others if (it.taints or it.spec.unschedulable) and not it.control_plane
         ]
-        nodes = TaintedNodes(self._reads, self._scope, self._name, known=self.fleet.nodes)
+        check = OutageCheck(self._reads, self._scope, self._name, known=self.fleet.nodes)
         for hit in contents.list_hits(self._policy, are_evicted=self._drains):
             victims = list(filter(serves_workload, hit.pods))
             if not victims:
@@ -260,14 +262,14 @@ class DrawnNode:
             if not (may_be_sealed or any(find_blocking_taint(it, victims[0]) for it in tainted)):
                 continue
             uids = {pod.uid for pod in victims}
-            reasons = self.read_last_pod_reasons(uids, hit.workload.key, nodes)
+            reasons = self.read_last_pod_reasons(uids, hit.workload.key, check)
             # One without any other pod may still be safe by its budget: see `outage_reasons`.
             if reasons and (may_be_sealed or reasons[0].code is Code.LAST_SERVING_POD):
                 return reasons
         return ()
 
     def read_last_pod_reasons(
-        self, uids: Container[str], key: WorkloadKey | None, nodes: TaintedNodes | None = None
+        self, uids: Container[str], key: WorkloadKey | None, check: OutageCheck | None = None
     ) -> Reasons:
         """Why these pods may not go now: their workload has no other that will serve.
 
@@ -278,17 +280,13 @@ class DrawnNode:
         members = read_workload(self._reads, key)
         if members is None or members.uncounted:
             return ()
-        serving = list(filter(serves_workload, list_serving(self._scope, members)))
+        serving = filter(serves_workload, list_serving(self._scope, members))
         victims = [pod for pod in serving if pod.uid in uids]
-        remaining = [pod for pod in serving if pod.uid not in uids]
         if not victims or not needs_a_serving_pod(self._scope, members.workload, victims):
             return ()
-        if not remaining:
-            return node_outage_reasons(self._scope, {key: victims}, {key: members.workload})
-        nodes = nodes or TaintedNodes(self._reads, self._scope, drained=self._name)
-        reasons = nodes.reasons(members.workload, remaining)
-        # A majority has a check of its own, which no consent lifts.
-        return tuple(reason for reason in reasons if reason.code is Code.LAST_SERVING_POD)
+        if_last = node_outage_reasons(self._scope, {key: victims}, {key: members.workload})
+        check = check or OutageCheck(self._reads, self._scope, drained=self._name)
+        return check.last_pod_reasons(members, uids, if_last)
 
     def _read_pod_reasons(
         self, pods: Sequence[Pod], contents: NodeContents, budgets: Sequence[Budget]
@@ -389,11 +387,11 @@ class DrawnNode:
         Its pods are counted, since its status may not show the last eviction yet.
         """
         reasons: list[Reason] = []
-        nodes = TaintedNodes(self._reads, self._scope, drained=self._name)
+        check = OutageCheck(self._reads, self._scope, drained=self._name)
         for key in dict.fromkeys(workloads.values()):
             members = read_workload(self._reads, key) if key and key.kind == STATEFUL_SET else None
-            if members:
-                reasons += lost_majority_reasons(self._scope, members, workloads, nodes)
+            if members and any(it.uid in workloads for it in list_serving(self._scope, members)):
+                reasons += check.majority_reasons(members, workloads)
         return tuple(reasons)
 
     def _first_victims(self, owned: Sequence[Owned]) -> dict[str, WorkloadKey | None]:

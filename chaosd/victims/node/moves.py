@@ -42,8 +42,7 @@ from chaosd.victims.pod.eviction import recheck_pod
 from chaosd.victims.pod.replacement import read_replacement_reasons
 from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.pod.workers import HasRoute
-from chaosd.victims.serving import outage_reasons
-from chaosd.victims.tainted_nodes import TaintedNodes
+from chaosd.victims.serving import OutageCheck
 from chaosd.victims.target import Candidate, Examined, Scope
 from chaosd.victims.unseen import read_budgets
 from chaosd.victims.workloads import pods_on, read_namespace_states
@@ -261,9 +260,9 @@ def recheck_move(
     pod = next((pod for pod in drawn.pods if pod.uid == step.victim.uid), None)
     if pod is None:
         return (_GONE,)
-    nodes = TaintedNodes(reads, scope, drained=node.name)
+    check = OutageCheck(reads, scope, drained=node.name)
     return (
-        outage_reasons(scope, drawn, (), pod.uid, drawn.desired, nodes)
+        check.one_pod_reasons(drawn, (), pod.uid, drawn.desired)
         or (*drawn.shared(), *drawn.reasons(pod), *_role_reasons(scope, pod))
         or read_replacement_reasons(reads, pod, _as_if_closed(node), MAX_NODES_PER_POD)
         or budget_reasons(pod, read_budgets(reads, scope, pod.namespace))

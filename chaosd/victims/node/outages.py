@@ -12,8 +12,8 @@ from chaosd.k8s.pods import Pod, Taint
 from chaosd.k8s.scheduling import is_tolerated
 from chaosd.k8s.workloads import Workload
 from chaosd.victims.budgets import budgets_of
-from chaosd.victims.consent import is_outage
 from chaosd.victims.node.blockers import Owned, is_left_by_drain
+from chaosd.victims.serving import is_outage, is_serving
 from chaosd.victims.target import SuddenLoss
 from chaosd.victims.workloads import BARE
 
@@ -56,7 +56,7 @@ def find_last_pods(
 def serves_workload(pod: Pod) -> bool:
     """Whether a pod is Ready, stays, and has a workload that is meant to be up at all times."""
     is_job = pod.owner is not None and pod.owner.kind == "Job"
-    return pod.ready and not (pod.deleting or pod.finished or is_job)
+    return is_serving(pod) and not is_job
 
 
 def foresee_sudden_loss(owned: Iterable[Owned], outages: Container[str]) -> SuddenLoss:

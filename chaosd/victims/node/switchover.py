@@ -19,7 +19,7 @@ from chaosd.k8s.pods import Pod
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.eligibility import unhealthy_reasons
 from chaosd.victims.node.blockers import is_left_by_drain
-from chaosd.victims.serving import count_serving
+from chaosd.victims.serving import list_serving
 from chaosd.victims.target import Scope
 from chaosd.victims.workloads import WorkloadPods
 
@@ -47,7 +47,7 @@ def standby_reasons(
         usable = set(filter(is_available, {pod.node for pod in database.pods} - {primary.node, ""}))
         unusable = {pod.uid for pod in database.pods if pod.node not in usable}
         standbys = sum(not pod.finished for pod in database.pods) - 1
-        if count_serving(scope, database, without=unusable) == standbys > 0:
+        if len(list_serving(scope, database, without=unusable)) == standbys > 0:
             return ()
     detail = f"the primary {primary} needs standbys, all Ready and on other nodes in service"
     return (Reason(Code.NO_STANDBY, detail),)

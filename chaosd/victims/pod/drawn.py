@@ -36,8 +36,7 @@ from chaosd.victims.opt_in import (
 )
 from chaosd.victims.pod.replacement import read_replacement_reasons
 from chaosd.victims.pod.roles import Roles
-from chaosd.victims.serving import broken_pod_reasons
-from chaosd.victims.tainted_nodes import TaintedNodes
+from chaosd.victims.serving import OutageCheck, broken_pod_reasons
 from chaosd.victims.witness.search import WitnessSearch
 from chaosd.victims.workloads import BARE, WorkloadPods, pods_on
 
@@ -52,7 +51,7 @@ class DrawnWorkload(WorkloadPods, frozen=True, kw_only=True):
     namespace: OptInState | None
     """None if chaosd may not read the namespace."""
     rules: Filter
-    nodes: TaintedNodes
+    outage_check: OutageCheck
     """Shared by the examinations of its pods, like ``witnesses``."""
     roles: Roles = Roles()
     witnesses: WitnessSearch | None = None

@@ -13,8 +13,7 @@ from chaosd.victims.budgets import budget_reasons, budgets_of
 from chaosd.victims.pod.drawn import CAUSED_BY_KILL
 from chaosd.victims.pod.eviction import recheck_pod
 from chaosd.victims.pod.siblings import read_standbys
-from chaosd.victims.serving import outage_reasons
-from chaosd.victims.tainted_nodes import TaintedNodes
+from chaosd.victims.serving import OutageCheck
 from chaosd.victims.target import Scope
 from chaosd.victims.workloads import WorkloadPods
 
@@ -33,8 +32,8 @@ def recheck_hold(
     if reasons or current is None:
         return reasons
     siblings = read_standbys(reads, current)
-    nodes = TaintedNodes(reads, scope)
-    return outage_reasons(scope, current, siblings, step.victim.uid, intent.desired, nodes)
+    check = OutageCheck(reads, scope)
+    return check.one_pod_reasons(current, siblings, step.victim.uid, intent.desired)
 
 
 def _read_broken_budgets(reads: ClusterClient, victim: Victim) -> Reasons:

@@ -14,8 +14,7 @@ from chaosd.victims.pod.rollout import recheck_spec
 from chaosd.victims.pod.siblings import read_standbys
 from chaosd.victims.pod.take import recheck_consent
 from chaosd.victims.pod.workers import HasRoute
-from chaosd.victims.serving import outage_reasons
-from chaosd.victims.tainted_nodes import TaintedNodes
+from chaosd.victims.serving import OutageCheck
 from chaosd.victims.target import Scope
 from chaosd.victims.unseen import recheck_budgets
 from chaosd.victims.workloads import WorkloadPods, read_workload
@@ -57,6 +56,5 @@ def _recheck_workload(
     if intent.group or intent.drill > 1:
         return recheck_consent(reads, scope, intent, step, current) or changed
     siblings = roles.siblings if scope.policy.has_role else read_standbys(reads, current)
-    return changed or outage_reasons(
-        scope, current, siblings, step.victim.uid, intent.desired, TaintedNodes(reads, scope)
-    )
+    check = OutageCheck(reads, scope)
+    return changed or check.one_pod_reasons(current, siblings, step.victim.uid, intent.desired)

@@ -24,12 +24,11 @@ from chaosd.ledger.ledger import Intent, Step, StepAction
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import several
 from chaosd.victims.budgets import budget_reasons, budgets_after_eviction, budgets_of
-from chaosd.victims.majority import CONSENT, has_consent, majority_reason
+from chaosd.victims.majority import CONSENT, has_consent
 from chaosd.victims.pod.drawn import CAUSED_BY_KILL, DrawnWorkload, read_pod_reasons
 from chaosd.victims.pod.eviction import removal_action
 from chaosd.victims.recovery import spec_change
-from chaosd.victims.serving import list_serving
-from chaosd.victims.tainted_nodes import TaintedNodes
+from chaosd.victims.serving import OutageCheck, list_serving
 from chaosd.victims.take_limits import never_fits
 from chaosd.victims.target import Next, Scope, pod_victim
 from chaosd.victims.unseen import read_budgets
@@ -100,10 +99,10 @@ def choose_group(
 
 def _read_shortage(drawn: DrawnWorkload, victims: Sequence[Pod]) -> Reason | None:
     """Why the pods that would remain are too few."""
-    if no_majority := majority_reason(drawn.workload, drawn.desired - len(victims)):
-        return no_majority
-    remaining = list_serving(drawn.rules.scope, drawn, without={pod.uid for pod in victims})
-    return next(iter(drawn.nodes.reasons(drawn.workload, remaining)), None)
+    uids, check = {pod.uid for pod in victims}, drawn.outage_check
+    return next(
+        iter(check.majority_reasons(drawn, uids) or check.last_pod_reasons(drawn, uids)), None
+    )
 
 
 def _choose_pods(
@@ -229,19 +228,17 @@ def recheck_consent(
         return ()
     if intent.group and intent.group.is_outage:
         return (_no_consent("the policy would cause an outage"),)
-    remaining = list_serving(scope, workload, without=[pod.uid])
-    serving = len(remaining)
-    if not serving:
-        return (_no_consent("the policy would take its last Ready pod", bypasses=bypasses),)
-    steps_to_come = max(0, intent.pods_planned - len(intent.steps))
-    no_majority = majority_reason(workload.workload, serving - steps_to_come)
-    if no_majority:
-        return (no_majority,)
-    down = (workload.workload.desired or intent.desired) - serving
+    check = OutageCheck(reads, scope)
+    if_last = (_no_consent("the policy would take its last Ready pod", bypasses=bypasses),)
+    later = max(0, intent.pods_planned - len(intent.steps))
+    reasons = check.last_pod_reasons(workload, [pod.uid], if_last)
+    if reasons := reasons or check.majority_reasons(workload, [pod.uid], later):
+        return reasons
+    serving = list_serving(scope, workload, without=[pod.uid])
+    down = (workload.workload.desired or intent.desired) - len(serving)
     if bypasses and intent.pods_planned > 1 and _is_beyond_budget(reads, scope, pod, down):
         return (_no_consent("the policy would take more pods than its budget allows now"),)
-    # The pods of later steps still count. Each of those steps is checked in its turn.
-    return TaintedNodes(reads, scope).reasons(workload.workload, remaining)
+    return ()
 
 
 def _is_beyond_budget(reads: ClusterClient, scope: Scope, pod: Pod, down: int) -> bool:

@@ -39,9 +39,8 @@ from chaosd.victims.pod.take import next_pod
 from chaosd.victims.pod.workers import HasRoute, has_no_route, read_harms
 from chaosd.victims.pod_labels import StaticLabels
 from chaosd.victims.recovery import read_recovery
-from chaosd.victims.serving import outage_reasons
+from chaosd.victims.serving import OutageCheck
 from chaosd.victims.survey import SharedSurvey, Survey, find_names
-from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Candidate, Examined, Next, Recovery, Scope, Struck, Target, Undone
 from chaosd.victims.unseen import read_budgets
 from chaosd.victims.witness.identity import read_witness_pod_reasons
@@ -172,7 +171,7 @@ class PodTarget(Target):
         if reasons:
             return Examined(tuple(dict.fromkeys(reasons)))
         siblings = drawn.roles.siblings if policy.has_role else read_standbys(self._reads, drawn)
-        outage = outage_reasons(scope, drawn, siblings, pod.uid, drawn.desired, drawn.nodes)
+        outage = drawn.outage_check.one_pod_reasons(drawn, siblings, pod.uid, drawn.desired)
         if outage and not policy.take:  # which asks for the owner's consent instead
             return Examined(outage)
         if container and (reasons := read_helper_reasons(self._reads, drawn, pod, node, container)):
@@ -253,7 +252,7 @@ class PodTarget(Target):
             *astuple(workload_pods),
             namespace=namespace,
             rules=rules,
-            nodes=TaintedNodes(self._reads, scope, is_draw=True),
+            outage_check=OutageCheck(self._reads, scope, is_draw=True),
             roles=roles,
             witnesses=WitnessSearch(self._reads),
             family=read_family(self._reads, workload_pods.workload),
