@@ -133,3 +133,13 @@ def _refusals(pod: Pod, budget: Budget) -> Iterator[Reason]:
         yield Reason(
             Code.DISRUPTION_BUDGET, f"the disruption budget {name} needs {counts}{pending}"
         )
+
+
+def is_outage(lost: int, ready: int, budgets: Iterable[tuple[Budget, int]]) -> bool:
+    """Whether a drain that evicts ``lost`` of a workload's ``ready`` pods leaves it none.
+
+    ``budgets`` has those that the drain respects, each with how many of the lost pods it covers.
+    """
+    return ready <= lost and all(
+        covered <= budget.status.disruptions_allowed for budget, covered in budgets
+    )

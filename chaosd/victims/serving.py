@@ -8,11 +8,10 @@ tolerance isn't measured, so ``spareFailed`` doesn't prevent the next one. A bro
 serve, and uses one disruption of its budget.
 """
 
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 
 from chaosd.actions import facts_of_policy
 from chaosd.api_client.cluster import ClusterClient
-from chaosd.k8s.budgets import Budget
 from chaosd.k8s.nodes import Node
 from chaosd.k8s.pods import Pod
 from chaosd.reasons import Code, Reason, Reasons
@@ -25,16 +24,6 @@ from chaosd.victims.workloads import WorkloadPods
 def is_serving(pod: Pod) -> bool:
     """Whether a pod is Ready, and stays."""
     return pod.ready and not (pod.deleting or pod.finished)
-
-
-def is_outage(lost: int, ready: int, budgets: Iterable[tuple[Budget, int]]) -> bool:
-    """Whether a drain that evicts ``lost`` of a workload's ``ready`` pods leaves it none.
-
-    ``budgets`` has those that the drain respects, each with how many of the lost pods it covers.
-    """
-    return ready <= lost and all(
-        covered <= budget.status.disruptions_allowed for budget, covered in budgets
-    )
 
 
 def find_broken_pod(scope: Scope, members: WorkloadPods) -> Pod | None:

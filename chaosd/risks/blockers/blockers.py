@@ -22,7 +22,7 @@ from chaosd.risks.blockers.obstacles import (
 from chaosd.risks.blockers.record import Blocker, Cause, Drainer
 from chaosd.risks.cluster import KARPENTER
 from chaosd.text import several
-from chaosd.victims.consent import is_outage
+from chaosd.victims.budgets import is_outage
 
 _LONG_GRACE_SECONDS = 600
 _MAX_START_SECONDS = 900

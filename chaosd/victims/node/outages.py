@@ -11,9 +11,9 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod, Taint
 from chaosd.k8s.scheduling import is_tolerated
 from chaosd.k8s.workloads import Workload
-from chaosd.victims.budgets import budgets_of
+from chaosd.victims.budgets import budgets_of, is_outage
 from chaosd.victims.node.blockers import Owned, is_left_by_drain
-from chaosd.victims.serving import is_outage, is_serving
+from chaosd.victims.serving import is_serving
 from chaosd.victims.target import SuddenLoss
 from chaosd.victims.workloads import BARE
 
