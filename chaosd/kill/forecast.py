@@ -17,7 +17,7 @@ from chaosd.kill.admission import MAX_LATE, Conditions, admit
 from chaosd.kill.cooldown import gap_reasons
 from chaosd.kill.limits import Reservations
 from chaosd.ledger.ledger import LastKill, Ledger, workload_hash
-from chaosd.ledger.turns import NO_TURN, Turns, take_turn
+from chaosd.ledger.turns import NO_TURN, Round, Turn, Turns, take_turn
 from chaosd.schedule.times import EVERY_WORKLOAD, Cron, MeanTime, Rate, Slot, slots
 from chaosd.text import listed
 from chaosd.victims.take_limits import never_fits
@@ -80,7 +80,7 @@ def describe_failure(policy: Policy) -> str | None:
 
 
 def slot_order(slot: Slot, turns: Turns = frozendict()) -> tuple[datetime, int, str, str]:
-    """The sort key of slots: by time, and then the policy with the oldest last kill first."""
+    """The sort key of slots: by time, and then the policy with the oldest last turn first."""
     return slot.at, turns.get(slot.policy, NO_TURN).number, slot.policy, slot.workload
 
 
@@ -114,7 +114,7 @@ def forecast(
 
     Its halts and open intents don't count. Without a ledger, nothing was ever killed.
     ``fewest_pods`` has, by policy, how many pods its `take` is of its smallest workload.
-    The ``idle`` policies have no candidate: their attempts are listed, but use no turn or limit.
+    The ``idle`` policies have no candidate: their attempts are listed, but use no limit.
     """
     planned = policy_slots(configuration, seed, rates, after, until)
     return _kills(planned, configuration, rates, ledger or Ledger(), fewest_pods or {}, idle=idle)
@@ -206,6 +206,16 @@ def _count_as_concurrent(policy: Policy, pods: int | None) -> int:
     return (pods or policy.fewest_pods) if policy.take else 1
 
 
+def _in_turn(planned: Iterable[Slot], turns: dict[str, Turn]) -> Iterator[tuple[Slot, Round]]:
+    """Yield the slots in the daemon's order, and update ``turns`` in place after each round."""
+    for _, group in groupby(planned, lambda slot: slot.at):
+        together = sorted(group, key=lambda slot: slot_order(slot, turns))
+        this_round = Round({slot.policy for slot in together})
+        yield from ((slot, this_round) for slot in together)
+        if this_round.has_changes:
+            turns |= this_round.end(turns)
+
+
 def _kills(
     planned: Iterable[Slot],
     configuration: Configuration,
@@ -226,12 +236,8 @@ def _kills(
     by_workload = {
         (name, rate.workload): rate for name, policy_rates in rates.items() for rate in policy_rates
     }
-    in_turn = (
-        slot
-        for _, together in groupby(planned, lambda slot: slot.at)
-        for slot in sorted(together, key=lambda slot: slot_order(slot, turns))
-    )
-    for slot in in_turn:
+
+    for slot, this_round in _in_turn(planned, turns):
         policy = configuration.policy(slot.policy)
         if policy is None:
             continue
@@ -261,10 +267,13 @@ def _kills(
                 reasons += gap_reasons(simulated, policy, slot.workload, at, gap)
             if reasons:
                 continue
-            if policy.name not in idle:
+            if policy.name in idle:
+                this_round.note_search(policy.name)
+            else:
+                this_round.note_kill(policy.name)
                 reservations.add(policy, at, pods)
                 begun[at] += in_progress
-                turns = take_turn(turns, policy.name)
+                turns |= take_turn(turns, policy.name)
             if is_named:
                 last_kills = dry if policy.dry_run else real
                 last_kills[workload_hash(slot.workload)] = LastKill(int(at.timestamp()), 0)

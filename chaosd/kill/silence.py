@@ -4,6 +4,7 @@
 is then refused or fails, is recorded when its intent closes.
 """
 
+from collections.abc import Mapping
 from datetime import datetime, timedelta
 
 from msgspec.structs import replace
@@ -16,15 +17,26 @@ from chaosd.kill.state import LastAttempt
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.rules import is_requested
 from chaosd.ledger.store import LedgerVersion
-from chaosd.ledger.turns import NO_TURN, Turn, with_miss
+from chaosd.ledger.turns import NO_TURN, Turn, with_miss, with_wait
 from chaosd.reasons import Code, Reason
 from chaosd.refusals import real_reasons
+from chaosd.schedule.times import scheduled_time_of
 
 _CHECK_EVERY_SECONDS = 60.0
 _OVERDUE = timedelta(minutes=5)
 """By then an attempt has ended, and a new leader has planned its first ones."""
 _STOPPED = {Code.HALTED, Code.POLICY_PAUSED, Code.WINDOW_CLOSED, Code.WINDOW_TOO_SHORT}
 _OWNERS_TIMES = {Code.WINDOW_CLOSED, Code.WINDOW_TOO_SHORT, Code.MIN_GAP}
+_CAUSED_BY_OTHERS = {
+    Code.LIMIT_CONCURRENT,
+    Code.LIMIT_PER_HOUR,
+    Code.LIMIT_PER_DAY,
+    Code.MIN_GAP,
+    Code.LOCKED,
+    Code.UNSETTLED_INTENT,
+    Code.TOO_LATE,
+}
+"""What an attempt ends with if other policies have used up the limits or the time."""
 
 
 class SilenceWatch:
@@ -59,6 +71,7 @@ class SilenceWatch:
             or context.work.attempts.get(policy.name)
             for policy in configuration.policies
         }
+        first_at = _find_first_turns(current.ledger, context.work.attempts)
 
         def record(ledger: Ledger) -> Ledger:
             now = context.clock.now()
@@ -66,7 +79,14 @@ class SilenceWatch:
             turns = {name: ledger.turns[name].without_times_after(now + _OVERDUE) for name in kept}
             for policy, attempt in attempts.items():
                 was_live = attempt and self._dry_at[policy.name] < attempt.at <= now + _OVERDUE
-                turns = _with_attempt(turns, policy, attempt if was_live else None)
+                live = attempt if was_live else None
+                if live and not policy.dry_run and _is_held_up(live):
+                    ahead_at = first_at.get(scheduled_time_of(live.action_id), {})
+                    if any(at <= live.at for name, at in ahead_at.items() if name != policy.name):
+                        turns = with_wait(turns, policy.name, live.at)
+                    if turns.get(policy.name, NO_TURN).is_waiting(live.at, len(attempts)):
+                        continue
+                turns = _with_attempt(turns, policy, live)
             return replace(ledger, turns=turns)
 
         if record(current.ledger).turns != current.ledger.turns:
@@ -96,6 +116,24 @@ class SilenceWatch:
             return None
         code = Code.NO_CANDIDATE if has_no_workload else Code.NOT_ATTEMPTED
         return LastAttempt(now, "", "skipped", (Reason(code),))
+
+
+def _is_held_up(attempt: LastAttempt) -> bool:
+    """Whether a scheduled attempt was stopped only by what other policies may have used up."""
+    codes = {reason.code for reason in attempt.reasons}
+    return bool(codes) and codes <= _CAUSED_BY_OTHERS and not is_requested(attempt.action_id)
+
+
+def _find_first_turns(
+    ledger: Ledger, attempts: Mapping[str, LastAttempt]
+) -> dict[str, dict[str, datetime]]:
+    """When policies had their turn, by scheduled time and policy."""
+    turns = [(it.action_id, name, it.at) for name, it in attempts.items() if not _is_held_up(it)]
+    turns += [(it.action_id, it.policy, it.reserved_at) for it in ledger.all_intents()]
+    times: dict[str, dict[str, datetime]] = {}
+    for action_id, policy, at in turns:
+        times.setdefault(scheduled_time_of(action_id), {})[policy] = at
+    return times
 
 
 def _with_attempt(

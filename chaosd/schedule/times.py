@@ -160,6 +160,11 @@ class Slot:
         return f"{self.policy}/{self.workload}/{scheduled:%Y-%m-%dT%H:%M:%SZ}#{which}"
 
 
+def scheduled_time_of(action_id: str) -> str:
+    """The part of an action id that the attempts of one scheduled time share, in all policies."""
+    return action_id.rpartition("/")[2].partition("#")[0]
+
+
 def intent_id(action_id: str) -> str:
     """Shorten an action id to 20 hexadecimal digits, legal in names of objects."""
     return hashlib.sha256(action_id.encode()).hexdigest()[:20]
