@@ -26,6 +26,7 @@ class IntentEvent(StrEnum):
     CLEARED_UP = "cleared up"
     PROBE_FAILED = "a probe failed"
     SHOWED = "showed"
+    TRAFFIC_NOT_COUNTED = "real traffic not counted"
     FAILOVER_MEASURED = "failover measured"
     API_MEASURED = "Kubernetes API measured"
     CALLERS_READ = "real callers read"

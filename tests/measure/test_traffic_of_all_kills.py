@@ -450,6 +450,18 @@ def test_a_failing_prometheus_clears_no_workload_and_says_why(
     assert "not requests" in describe_bystanders(intent.shown.bystanders)
 
 
+def test_only_the_log_has_the_error_of_a_failed_query() -> None:
+    error = "query processing would load too many samples into memory"
+    with Stub(http({"status": "error", "error": error}, 422)) as stub:
+        shop = open_shop(Server(url=stub.url, alerts="none"))
+        shop.hit("quiet")
+        shop.count_all()
+    lines = [line for line in shop.process.tape.lines if "real traffic not counted" in line]
+    assert lines
+    assert all(f"{stub.url}: {error}" in line for line in lines)
+    assert error not in str(only(shop.scene))
+
+
 @pytest.mark.parametrize("failing_query", ["time", "count_over_time", "last_over_time", "resets"])
 def test_a_failed_query_is_tried_again(server: Server, failing_query: str) -> None:
     failures = [http(b"no healthy upstream", 503)]

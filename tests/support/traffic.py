@@ -25,7 +25,9 @@ AGE = AFTER + 30
 
 
 @contextmanager
-def serve_scrapes(scrapes: Iterable[str], folder: Path) -> Iterator[str]:
+def serve_scrapes(
+    scrapes: Iterable[str], folder: Path, max_samples: int = 50_000_000
+) -> Iterator[str]:
     """Yield the URL of a Prometheus that has these samples, and whose clock stands still.
 
     chaosd stops counting a kill after some minutes. With a running clock, the tests that share the
@@ -39,7 +41,7 @@ def serve_scrapes(scrapes: Iterable[str], folder: Path) -> Iterator[str]:
 
     (folder / "samples").write_text("\n".join([*scrapes, "# EOF\n"]))
     with (
-        RealPrometheus(folder, folder / "samples") as prometheus,
+        RealPrometheus(folder, folder / "samples", max_samples=max_samples) as prometheus,
         plain_http.client(base_url=prometheus.url) as client,
         Stub(forward) as stub,
     ):

@@ -13,6 +13,7 @@ CallFailed, and a later try may succeed.
 
 import json
 import math
+import re
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum, auto
@@ -44,6 +45,10 @@ _RECENT_SECONDS = 2 * MAX_SCRAPE_SECONDS
 _QUERY_SECONDS = 10.0
 _MAX_LAG_SECONDS = 60.0
 _MAX_COUNT = 1e18
+_MAX_STRAY_SECONDS = 3600
+"""How far outside a query's range a sample may be. Some stores round the range."""
+_MAX_TARGETS, _MAX_TARGETS_LENGTH = 35, 700
+"""How many scrape targets a query names, and in how many characters. Proxies limit a URL."""
 _CLUSTER_LABELS = ("cluster", "cluster_name", "k8s_cluster", "k8s_cluster_name")
 """The labels that metrics stores commonly use to tell clusters apart."""
 
@@ -122,6 +127,7 @@ class Store:
         self._client = client
         self._server = server
         self._seconds_ago = seconds_ago
+        self._up = self._series("up") if server.cluster_labels else "up"  # of all its targets
 
     @cached_property
     def _clock(self) -> tuple[float, float]:
@@ -148,7 +154,7 @@ class Store:
     @cached_property
     def has_targets(self) -> bool:
         """Whether Prometheus had scraped anything shortly before the store's moment."""
-        return bool(self._query("count(up)"))
+        return bool(self._query(f"count({self._up})"))
 
     @cached_property
     def sources(self) -> list[Source]:
@@ -198,7 +204,7 @@ class Store:
         requests, errors = ((source.metric, ""),), source.error_series
 
         def add_up(metrics: _Metrics, seconds: float) -> dict[tuple[str, ...], float]:
-            growth = self._write_growth(metrics, selector, round(seconds))
+            growth = self._write_growth(metrics, selector, round(seconds), self._up)
             results = self._query(f"sum by ({', '.join((*labels, *_CLUSTER_LABELS))}) ({growth})")
             self._check_cluster(source, [_cluster_of(result.labels) for result in results])
             totals: dict[tuple[str, ...], float] = defaultdict(float)
@@ -252,10 +258,12 @@ class Store:
         if counter.sharing is Sharing.YES:
             raise InDoubtError(f"{source.name}'s metrics have the same name for another Service")
 
+        up = {each: self._select_up(source, each, before + after) for each in counter.selectors}
+
         def read_steps(*metrics: tuple[str, str]) -> Steps:
             steps: dict[int, float] = defaultdict(float)
             for selector in counter.selectors:
-                growth = self._write_growth(metrics, selector, step)
+                growth = self._write_growth(metrics, selector, step, up[selector])
                 for at, grown in self._read_growth(source, growth, before + after, step):
                     seconds_since_kill = at - self._moment + after
                     steps[math.ceil(seconds_since_kill / step)] += grown
@@ -274,10 +282,25 @@ class Store:
         has_gap = is_unscraped or any(self._has_lost_proxy(it, after, margin) for it in selected)
         return has_gap, is_unscraped
 
-    def _write_growth(self, metrics: _Metrics, selector: str, seconds: int) -> str:
+    def _select_up(self, source: Source, selector: str, seconds: float) -> str:
+        """Write ``up{...}`` for the targets that had some series in the last ``seconds``.
+
+        A day of ``up`` for all targets of a large cluster is more than Prometheus loads for a
+        query. A mesh can have too many targets to name. If one of the rest restarts and then
+        exceeds its old count in a single scrape, only the difference is counted.
+        """
+        series = self._series(source.metric, selector)
+        samples = f"sum by (instance) (count_over_time({series}[{seconds:.0f}s]))"
+        results = self._query(f"topk({_MAX_TARGETS}, {samples})")
+        # A dot needs no escape, and it does no harm if it fits a few more targets.
+        names = {re.sub("[^a-zA-Z0-9-]", ".", it.labels.get("instance", "")) for it in results}
+        pattern = "|".join(sorted(names))[:_MAX_TARGETS_LENGTH]
+        return self._series("up", f'instance=~"{pattern}"')
+
+    def _write_growth(self, metrics: _Metrics, selector: str, seconds: int, up: str) -> str:
         """Write PromQL for what each series of some metrics has grown by in so many seconds."""
         series = (self._series(metric, selector, matcher) for metric, matcher in metrics)
-        return " or ".join(_step_growth(each, seconds) for each in series)
+        return " or ".join(_step_growth(each, seconds, up) for each in series)
 
     def _read_growth(
         self, source: Source, growth: str, seconds: float, step: int
@@ -290,7 +313,11 @@ class Store:
         _check_warnings(result.warnings)
         self._check_cluster(source, [curve.labels for curve in result.curves])
         for curve in result.curves:
-            yield from ((at, _check_number(value)) for at, value in curve.points)
+            for at, value in curve.points:
+                # Readers go through every step since the first, so one odd time costs gigabytes.
+                if not -seconds - _MAX_STRAY_SECONDS <= at - self._moment <= _MAX_STRAY_SECONDS:
+                    raise CallFailed("Prometheus returned a sample outside the time of the query")
+                yield at, _check_number(value)
 
     def _has_lost_proxy(self, series: str, after: float, margin: float) -> bool:
         """Whether a proxy restarted or left in the ``after`` seconds since the kill.
@@ -309,7 +336,7 @@ class Store:
         # If Prometheus itself was down, it may have no sample since the kill at all.
         absent = f"absent_over_time({series}[{margin:.0f}s])"
         # If it came back without its data, a counter's first sample doesn't say when it grew.
-        forgotten = f"(count(up) unless count(up offset {after:.0f}s))"
+        forgotten = f"(count({self._up}) unless count({self._up} offset {after:.0f}s))"
         return bool(self._query(f"count({absent} or {forgotten})"))
 
     def _check_cluster(self, source: Source, clusters: Sequence[Mapping[str, str]]) -> None:
@@ -347,16 +374,17 @@ def _cluster_of(labels: Mapping[str, str]) -> dict[str, str]:
     return {name: value for name, value in labels.items() if name in _CLUSTER_LABELS}
 
 
-def _step_growth(counter: str, step: int) -> str:
+def _step_growth(counter: str, step: int, up: str) -> str:
     """Write PromQL for what each series of a counter has grown by in the last ``step`` seconds.
 
-    Unlike ``increase``, it counts a new series, such as that of the first error ever.
+    Unlike ``increase``, it counts a new series, such as that of the first error ever. ``up``
+    selects the series that say whether the counter's targets were scraped.
     """
     ago = f"offset {step}s"
     now = f"last_over_time({counter}[{step}s])"
     # A series whose target was only away for some minutes goes on from its last value. One that
     # was missing while its target was scraped has no such value: the gateway was restarted.
-    away = f"last_over_time({counter}[15m] {ago}) unless on (job, instance) (up {ago} == 1)"
+    away = f"last_over_time({counter}[15m] {ago}) unless on (job, instance) ({up} {ago} == 1)"
     # A series that has fallen, or has no earlier value, has started from zero. All of it is new.
     return f"(({now} - ({counter} {ago} or ({away})) >= 0) or {now})"
 

@@ -17,7 +17,7 @@ only once those are there too. After any other kill, they are added later, and n
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from functools import partial
 from typing import Protocol
 
@@ -37,6 +37,8 @@ from chaosd.history.store import HistoryStore
 from chaosd.http import Client
 from chaosd.interfaces import Loaded
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.kill.context import Report
+from chaosd.kill.log_events import IntentEvent
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.store import LedgerStore
@@ -102,6 +104,10 @@ class Process(Protocol):
     @property
     def history(self) -> HistoryStore:
         """The records of earlier kills."""
+
+    @property
+    def report(self) -> Report:
+        """The log."""
 
     def showed(self, intent_id: str, shown: Shown) -> None:
         """Add measurements to a kill's intent in the ledger."""
@@ -215,8 +221,14 @@ class RealTraffic:
         """Run a job once, and note when to do so again."""
         pause = _RETRY_SECONDS
         try:
-            with closing(Client()) as client, suppress(CallFailed):
+            with closing(Client()) as client:
                 pause = job(intent, progress, client, server)
+        except CallFailed as error:
+            # Tenants read the result, so only the log has the server's address and its answer.
+            reason = str(error)
+            if isinstance(error.__cause__, CallFailed):
+                reason += f": {error.__cause__}"
+            self._process.report.stepped(intent, IntentEvent.TRAFFIC_NOT_COUNTED, error=reason)
         finally:
             progress.next_try = self._clock.boot() + pause
 
@@ -239,6 +251,7 @@ class RealTraffic:
             failure = (SourceCounts("Prometheus", why=describe_failure(error)),)
             traffic = {key: replace(old, sources=failure) for key, old in stored.items()}
             self._store(intent, Shown(traffic=traffic))
+            raise
         return _RETRY_SECONDS
 
     def _count_afterwards(

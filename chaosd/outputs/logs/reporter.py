@@ -27,6 +27,7 @@ from chaosd.outputs.status import HaltNow, Status, current_status
 from chaosd.reasons import Code, Reasons
 from chaosd.schedule.times import intent_id
 
+_WARNINGS = (IntentEvent.DATA_LOST, IntentEvent.TRAFFIC_NOT_COUNTED)
 _EVENTS_OF_A_STEP = frozenset(
     {
         IntentEvent.NO_ANSWER,
@@ -74,7 +75,7 @@ class Reporter:
         repeated = self._repeats.due(key)
         if repeated is None:
             return
-        is_warning = fields.get("verdict") == Verdict.NOT_RECOVERED or what == IntentEvent.DATA_LOST
+        is_warning = fields.get("verdict") == Verdict.NOT_RECOVERED or what in _WARNINGS
         if what == IntentEvent.SHOWED:
             sum_up = sum_up_while_counting if intent.shown.traffic_due else sum_up_serving
             served, serving = sum_up(intent)

@@ -41,11 +41,18 @@ def rules_hold(folder: Path, document: dict[str, Any]) -> None:
 
 class Prometheus:
     """A server of its own over recorded samples; ended with the ``with`` block. It evaluates
-    ``rules`` every second, and scrapes ``target`` (HOST:PORT) as often."""
+    ``rules`` every second, and scrapes ``target`` (HOST:PORT) as often. A query may load
+    ``max_samples``."""
 
     def __init__(
-        self, folder: Path, samples: Path | None, rules: Json | None = None, target: str = ""
+        self,
+        folder: Path,
+        samples: Path | None,
+        rules: Json | None = None,
+        target: str = "",
+        max_samples: int = 50_000_000,
     ) -> None:
+        self._max_samples = max_samples
         self._data = folder / "data"
         if samples:
             run("tsdb", "create-blocks-from", "openmetrics", samples, self._data)
@@ -69,6 +76,7 @@ class Prometheus:
             "--storage.tsdb.retention.time=100y",
             # What is not scraped any more is gone soon, as in a Prometheus that scrapes.
             "--query.lookback-delta=150s",
+            f"--query.max-samples={self._max_samples}",
             f"--web.listen-address={self.url.removeprefix('http://')}",
             "--log.level=warn",
         ]
