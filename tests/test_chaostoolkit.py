@@ -15,7 +15,7 @@ from tests.daemon.inside import Inside
 from tests.daemon.launch import environment
 from tests.daemon.site import FILE, Site, only_web
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 PAGE = Path(__file__).parent.parent / "docs" / "try.md"
 SELDOM = FILE.replace("every: 1s", "every: 52w")

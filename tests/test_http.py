@@ -57,7 +57,7 @@ def test_the_method_and_the_host_are_sent_as_asked() -> None:
     assert "authorization" not in got.headers
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize(
     ("first", "again"),
     [
@@ -78,7 +78,7 @@ def test_a_trickling_response_times_out(client: Client, first: bytes, again: byt
         get(client, stub.url, BRIEF)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_stalled_tls_handshake_times_out(tmp_path: Path) -> None:
     """A frozen process: the kernel connects for it."""
     tls = Authority(tmp_path).issue("client")

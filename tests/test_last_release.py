@@ -41,7 +41,7 @@ def test_its_example_files_are_valid(released: Path) -> None:
     assert problems == dict.fromkeys(problems, ())
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_examples_in_its_docs_are_valid(released: Path, tmp_path: Path) -> None:
     examples = read_examples(find_pages(released))
     assert examples

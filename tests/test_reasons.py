@@ -97,7 +97,7 @@ def test_a_code_must_have_exactly_one_row(tmp_path: Path, row: str, error: str) 
     assert (done.returncode, error in done.stderr) == (1, True)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_one_row_and_one_rule_add_a_reason(tmp_path: Path) -> None:
     """They are the two examples of the recipe in docs/maintainers/recipes.md."""
     blocks = read_blocks(ROOT / "docs/maintainers/recipes.md")

@@ -9,25 +9,27 @@ import pytest
 
 from tests.support.summary import QUICK
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 CONFTEST = """
 from tests.support.summary import Summary
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "slow")
-    config.pluginmanager.register(Summary(config, max_cpu_seconds=0.4))
+    config.pluginmanager.register(Summary(config, max_seconds=0.4))
 """
 TESTS = """
 import time, pytest
 from tests.support.missing import find_program
+from tests.support.waiting import until
 
 def test_computes():
     end = time.process_time() + 0.5
     while time.process_time() < end: pass
 
 def test_waits():
-    time.sleep(0.5)
+    answers = iter([False] * 7 + [True])
+    until(lambda: next(answers))
 
 @pytest.mark.slow
 @pytest.mark.parametrize("row", range(3))
@@ -55,11 +57,12 @@ def run(folder: Path, *options: str, **environ: str) -> subprocess.CompletedProc
 def test_it_says_what_was_missing_slow_and_left_out(tmp_path: Path, workers: str) -> None:
     done = run(tmp_path, "-n", workers)
     assert done.returncode == 0, done
-    *_, skipped, warning, left_out, _ = done.stdout.splitlines()
+    *_, skipped, computed, waited, left_out, _ = done.stdout.splitlines()
     assert skipped == (
         "SKIPPED 3: missing no-a, no-b: on Debian, apt-get install no-a-server no-b-server"
     )
-    assert warning.startswith("WARNING: test_some.py::test_computes took ")
+    assert computed.startswith("WARNING: test_some.py::test_computes took ")
+    assert waited.startswith("WARNING: test_some.py::test_waits waited for ")
     assert left_out.startswith("LEFT OUT 3: ")
 
 

@@ -354,7 +354,7 @@ def world(
         )
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES.keys())
 def test_chaosd_connects_as_kubectl_does(
     case: Case, world: Any, kubectl: str, tmp_path: Path

@@ -137,7 +137,7 @@ def test_reads_survive_temporary_errors(api: Api, sandbox: SandboxApi) -> None:
     assert [request.status for request in sandbox.journal.requests] == [None, None, 200]
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_server_side_timeout_is_reported(api: Api, sandbox: SandboxApi) -> None:
     """``?timeout=`` bounds a write on the server, which answers 504 before we hang up."""
     victim = pods(api)[0]
@@ -245,7 +245,7 @@ def test_a_truncated_response_counts_as_unanswered(tmp_path: Path, chunks: list[
         item.close()
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize(
     "chunks", [[], [HEAD], [HEAD + b"Content-Length: 1000\r\n\r\n", *[b"x"] * 900]]
 )
@@ -258,7 +258,7 @@ def test_a_silent_server_cannot_exceed_the_timeout(tmp_path: Path, chunks: list[
         item.close()
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_redirect_is_not_followed(tmp_path: Path) -> None:
     """Nobody can send our requests, and our token, elsewhere."""
     head = b"HTTP/1.1 307 Temporary Redirect\r\nLocation: http://127.0.0.1:1/y\r\n"

@@ -185,7 +185,7 @@ def test_try_asks_for_no_second_pod_of_it() -> None:
     assert account.next_step == "Next: try another Deployment."
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux enforces ulimit -v")
 def test_input_beyond_the_memory_is_refused() -> None:
     script = 'ulimit -v 500000; yes "$(cat "$0")" | "$@" --file -'

@@ -68,7 +68,7 @@ def test_a_status_port_that_is_not_named_after_its_workload_gets_no_traffic():
 
 
 @linux_only
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("method", [Method.PROBE_PATH, Method.PATH])
 @pytest.mark.parametrize(
     ("name", "header", "refusal"),
@@ -101,7 +101,7 @@ def test_every_request_has_the_probes_header_and_no_credentials(
 
 
 @linux_only
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize(
     ("keys", "method"),
     [(REQUESTS, Method.CONNECTIONS), (FREEZE, Method.ENDPOINTS)],
@@ -124,7 +124,7 @@ def test_a_request_that_was_refused_is_not_sent_during_the_kill(tmp_path, keys, 
 
 
 @linux_only
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_rate_limit_before_the_kill_ends_the_requests_for_the_owners_path(tmp_path):
     def edit(workload):
         workload["metadata"]["annotations"] = {"chaosd.io/check-path": "/menu"}
@@ -137,7 +137,7 @@ def test_a_rate_limit_before_the_kill_ends_the_requests_for_the_owners_path(tmp_
 
 
 @linux_only
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_result_names_a_stranger_behind_the_service(tmp_path):
     fill = install("stranger-behind-service")
     kills = Kills(tmp_path, fill, REQUESTS, pods_served_by(StrictServer()))
@@ -147,7 +147,7 @@ def test_the_result_names_a_stranger_behind_the_service(tmp_path):
 
 
 @linux_only
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize(
     ("name", "header", "refused"),
     [

@@ -100,7 +100,7 @@ def measure(folder, name, keys):
     return kills.first(lambda check: check.served is Served.NO_SERVICE)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_worker_that_outlasts_its_grace_period_is_told_both_causes(tmp_path):
     shown = measure(tmp_path, "drain-outlasts-grace", EVICT)
     (weakness,) = shown.weaknesses
@@ -112,7 +112,7 @@ def test_a_worker_that_outlasts_its_grace_period_is_told_both_causes(tmp_path):
     assert "(exit code 137), which may have cut off its jobs. It runs Sidekiq" in account.cost
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_freeze_says_that_no_probe_would_notice_a_hung_worker(tmp_path):
     freeze = kill(1, action=Action.FREEZE, shown=measure(tmp_path, "hung-worker-unnoticed", FREEZE))
     seen = "has no liveness probe, so Kubernetes would leave it hanging forever"

@@ -70,7 +70,7 @@ def test_a_program_fails(desk: Desk, program: str, script: str, outcome: str, wo
     assert words in answer["detail"]
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.usefixtures("_hears_the_terminal")
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 @pytest.mark.parametrize("program", ["etcdutl", "etcd"])
@@ -82,7 +82,7 @@ def test_a_signal_ends_it_cleanly(desk: Desk, program: str, number: signal.Signa
     desk.assert_clean(done.out + done.err)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux ends a child with its parent")
 def test_etcd_has_no_port_and_dies_with_the_command(desk: Desk) -> None:
     noted = desk.programs / "arguments"
@@ -93,7 +93,7 @@ def test_etcd_has_no_port_and_dies_with_the_command(desk: Desk) -> None:
     until(lambda: not program.exists())
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_full_disk_is_not_reported_as_a_bad_backup(desk: Desk) -> None:
     resource = pytest.importorskip("resource")
     desk.save("etcd.db", gzip.compress(DATABASE + bytes(80 << 20), 1))

@@ -79,7 +79,7 @@ def test_an_unusable_kubeconfig(tmp_path: Path, command: str, make: Any, words: 
     assert "s3cr3t" not in line
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_an_unreachable_api_server(tmp_path: Path) -> None:
     """The address that refuses is named, to who looks and to who acts."""
     [port] = steady_ports(1)

@@ -186,7 +186,7 @@ def test_the_schema_is_that_of_the_docs() -> None:
     assert chaosd("schema").out == (ROOT / "docs" / "chaosd.schema.json").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_addresses_for_messages(tmp_path: Path) -> None:
     """One that nobody can use is found, and not shown; a test message goes to the others."""
     posts: list[dict[str, Any]] = []

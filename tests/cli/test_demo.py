@@ -30,7 +30,7 @@ def without_figures(text: str) -> str:
     return re.sub(r"(?<=eviction of )\S+|(?<=[ (])\d+(\.\d+)?", "N", text)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.timeout(900)  # it waits for a busy machine
 def test_the_story_is_short_and_as_the_readme_quotes_it() -> None:
     answer = in_a_process("sandbox", "--demo")
@@ -66,7 +66,7 @@ def without_servers() -> Iterator[Steps]:
         clock.allow(math.inf)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.timeout(900)
 def test_without_traffic_it_ends_after_the_first_kill(
     without_servers: Steps, capsys: pytest.CaptureFixture[str]
@@ -77,7 +77,7 @@ def test_without_traffic_it_ends_after_the_first_kill(
     assert "The rest needs Linux" in output
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.timeout(900)
 def test_another_result_ends_the_story(without_servers: Steps) -> None:
     with pytest.raises(Failed, match='expected "survived" for shop/Deployment/api'):

@@ -26,7 +26,7 @@ def check(tmp_path, fill, *arguments):
     return answer
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @named_rows(
     ("fill", "code", "words"),
     {

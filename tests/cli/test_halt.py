@@ -70,7 +70,7 @@ def test_halt_fences_a_step_that_no_leader_settles(shop: Shop) -> None:
     assert pod["metadata"]["resourceVersion"] != intent.victim.resource_version
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_halt_waits_for_a_kill_that_may_still_land(shop: Shop) -> None:
     """The halt is in force, but it is not acknowledged before the outcome is known: exit 1."""
     shop.write(shop.holding(shop.intent(600)))
@@ -265,7 +265,7 @@ def test_resume_one_policy(shop: Shop) -> None:
     assert (shop.ledger().halt, set(shop.ledger().paused)) == (halt, {"web"})
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_once_halted_an_attempt_is_not_made(shop: Shop) -> None:
     """The leader answers with the halt as its reason and every pod stays, until resume."""
     with leading(shop):

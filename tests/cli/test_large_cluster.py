@@ -18,7 +18,7 @@ from tools.benchmarks.questions.catalog import write_configuration
 from tools.benchmarks.questions.estate import HOME, Shape, fill
 from tools.benchmarks.questions.past import add_past
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 SHAPE = Shape(260, "own", seed=7)
 WORKLOAD = SHAPE.key(0)

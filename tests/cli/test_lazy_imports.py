@@ -32,7 +32,7 @@ from tests.support.etcd_members.authority import Authority, Tls
 from tests.support.marks import linux_only
 from tests.support.ports import steady_ports
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 type Setup = Callable[[Shop], AbstractContextManager[object] | None]
 """Prepares a shop. What it returns lasts while the command runs."""

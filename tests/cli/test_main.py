@@ -96,7 +96,7 @@ def imported_by(*args: str) -> set[str]:
     return set(ran.stderr.splitlines()[-1].split())
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize(
     "args",
     [("--help",), ("check", str(EXAMPLES[0])), ("windows", str(EXAMPLES[0]))],
@@ -109,7 +109,7 @@ def test_offline_commands_do_not_import_the_kubernetes_client(args: tuple[str, .
     assert result.isdisjoint(HEAVY)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_daemon_does_not_start_with_a_mistyped_kubeconfig(tmp_path: Path) -> None:
     """It says so at once, as every other command."""
     file = config(tmp_path, "policies: []")
@@ -120,7 +120,7 @@ def test_the_daemon_does_not_start_with_a_mistyped_kubeconfig(tmp_path: Path) ->
     assert f"there is no kubeconfig {tmp_path / 'nothing'}" in ran.stderr.replace("\n", "")
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_module_can_be_run(tmp_path: Path) -> None:
     """``python -m chaosd.cli.main`` is the console script, with its exit codes."""
     command = [sys.executable, "-m", "chaosd.cli.main", "check", str(tmp_path / "none.yaml")]

@@ -12,7 +12,7 @@ from tests.cli.shop import Shop
 from tests.cli.support import Answer, config
 from tests.support import scenarios
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 NAMESPACES = 60
 POLICIES = 100

@@ -62,7 +62,7 @@ def test_on_a_laptop_it_says_that_the_leader_is_behind(shop: Shop) -> None:
     assert status["pendingChange"].startswith("the leader uses a different configuration")
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_it_says_that_the_leader_kills_nothing_while_its_file_lags(shop: Shop) -> None:
     install(shop, FILE + "# reviewed\n")
     shop.file = Path(mount(shop, FILE))

@@ -82,7 +82,7 @@ def test_text_is_a_table_with_a_sum(tmp_path: Path) -> None:
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize(
     ("text", "words"),
     [

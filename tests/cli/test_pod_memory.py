@@ -125,7 +125,7 @@ def test_deeply_nested_json_does_not_overflow_the_stack_of_a_thread(pod: Pod) ->
     assert (ended.returncode, ended.stdout) == (0, "RecursionError\n")
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_scan_that_stops_does_not_exit_as_if_it_had_findings(pod: Pod, tmp_path: Path) -> None:
     file = tmp_path / "large.json"
     file.write_text('{"kind": "Pod", "spec": [' + "[]," * 3_000_000 + "[]]}")
@@ -134,7 +134,7 @@ def test_a_scan_that_stops_does_not_exit_as_if_it_had_findings(pod: Pod, tmp_pat
     assert ended.stderr.startswith("chaosd: this command needs more than its 96 MiB")
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_only_halt_and_undo_run_when_the_daemon_has_grown(pod: Pod, shop: Shop) -> None:
     shop.write(Ledger())
     environ = {"KUBECONFIG": str(shop.kubeconfig), "CHAOSD_FILE": str(shop.file)}

@@ -176,7 +176,7 @@ def test_the_namespace_option_places_and_selects_manifests() -> None:
     assert (answer.code, "namespace 'shpo'" in answer.err) == (2, True)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_accents_under_an_ascii_locale(tmp_path: Path) -> None:
     text = app(1).replace("  name: web\n", "  name: web\n  annotations: {team: équipe}\n", 1)
     (tmp_path / "café.yaml").write_text(text, encoding="utf-8")

@@ -32,7 +32,7 @@ def configuration(scenario: str) -> Configuration:
     return loaded.configuration
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.usefixtures("_hears_the_terminal")
 @pytest.mark.parametrize("asked", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 def test_the_sandbox_cleans_up_on_a_signal(tmp_path: Path, asked: signal.Signals) -> None:
@@ -49,7 +49,7 @@ def test_the_sandbox_cleans_up_on_a_signal(tmp_path: Path, asked: signal.Signals
     assert [*tmp_path.iterdir()] == []
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_it_outlives_its_terminal_when_told_to(tmp_path: Path) -> None:
     """As by nohup, which has SIGHUP ignored."""
     before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
@@ -64,7 +64,7 @@ def test_it_outlives_its_terminal_when_told_to(tmp_path: Path) -> None:
     assert "stopping" in output
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_demo_ends_on_a_signal(tmp_path: Path) -> None:
     """Cut short it has shown nothing: exit 130, as an interrupted command, and nothing is left."""
     with started(tmp_path, "--demo") as process:
@@ -81,7 +81,7 @@ def test_each_scenario_has_a_valid_configuration(scenario: str) -> None:
     assert not configuration(scenario).dry_run
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("option", ["--port", "--listen"])
 def test_a_port_that_is_taken_is_named(option: str) -> None:
     """In a sentence, with the options that choose another."""
@@ -139,7 +139,7 @@ def test_the_example_for_production_has_something_to_kill(tmp_path: Path) -> Non
     assert "shop/Deployment/web" in {kill["workload"] for kill in answer.json}, answer
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_commands_find_a_configuration_that_was_saved_as_utf_16(tmp_path: Path) -> None:
     file = tmp_path / "chaosd.yaml"
     file.write_text("policies: []\n", encoding="utf-16")

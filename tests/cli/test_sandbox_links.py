@@ -10,7 +10,7 @@ from tests.support.waiting import until
 from tools.benchmarks.crowd import silent
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_link_opens_the_page_of_its_kill() -> None:
     with Stage(SPEED, START, None, 0, 0, silent) as stage:
 

@@ -39,7 +39,7 @@ def scheduled_configuration() -> str:
     return text
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.timeout(600)
 def test_a_scheduled_kill_reaches_prometheus_and_the_dashboard(tmp_path: Path) -> None:
     prometheus.program("prometheus")
@@ -62,7 +62,7 @@ def test_a_scheduled_kill_reaches_prometheus_and_the_dashboard(tmp_path: Path) -
     assert shown.items() <= series["metric"].items()
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_documented_scrape_job_keeps_only_the_port_with_metrics(tmp_path: Path) -> None:
     """Prometheus discovers one target for each port of a pod."""
     [job] = yaml.safe_load(find_block("monitoring.md", "scrape_configs"))["scrape_configs"]

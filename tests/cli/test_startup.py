@@ -65,7 +65,7 @@ def test_the_version_needs_no_library() -> None:
     assert imported_by("--version") & {"typer", "msgspec", "chaosd.cli.main"} == set()
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_daemon_loads_a_feature_once_it_is_used(tmp_path):
     # No nightly scan is due at noon.
     live = f"timezone: {zone_at_noon()}{sites.FILE}"
@@ -91,7 +91,7 @@ def test_the_daemon_loads_a_feature_once_it_is_used(tmp_path):
         child.until(lambda: "chaosd.daemon.api" in imported())
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_status_imports_only_what_it_uses_and_the_holidays_of_one_country(shop: Shop) -> None:
     shop.write(Ledger())
     shop.file.write_text(
@@ -102,7 +102,7 @@ def test_status_imports_only_what_it_uses_and_the_holidays_of_one_country(shop: 
     assert modules & (NEVER | {"holidays.countries.japan", "rich", "chaosd.daemon.wiring"}) == set()
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_checking_a_file_imports_nothing_about_kills(tmp_path):
     file = tmp_path / "namespace.yaml"
     file.write_text("{apiVersion: v1, kind: Namespace, metadata: {name: shop}}")
@@ -118,7 +118,7 @@ def test_the_list_of_commands_agrees_with_their_own_help(name: str) -> None:
     assert group.commands[name].help.partition("\n\n")[0] == COMMANDS[name].summary
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_plugin_can_still_use_all_of_the_official_client() -> None:
     """It fails if the package's ``__init__`` begins to define something that chaosd hides."""
     code = """
@@ -139,7 +139,7 @@ for node in ast.parse(pathlib.Path(kubernetes.__file__).read_text()).body:
     assert run_python(code).split()[0] == "kubernetes"
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_daemon_loads_without_rich_and_leaves_it_usable() -> None:
     code = """
 import sys

@@ -51,7 +51,7 @@ def pod(shop: Shop) -> str:
     return intent.victim.path
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("words", [("halt",), ("undo", "--all")], ids=" ".join)
 def test_the_installed_command_thaws(shop: Shop, pod: str, words: tuple[str, ...]) -> None:
     answer = shop.run(*words, "--file", shop.file)
@@ -80,7 +80,7 @@ def test_it_is_thawed_without_a_ledger(shop: Shop, pod: str, everything: bool) -
     assert f"pod {pod} is not frozen any more" in answer.out
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_an_unconfirmed_thaw_fails_and_says_what_to_do(shop: Shop, pod: str) -> None:
     shop.server.api.access.deny(Denial("create", "", "pods"))
     answer = shop.say("undo", pod, "--timeout", "1")

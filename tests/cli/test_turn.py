@@ -14,7 +14,7 @@ from tests.cli.support import Answer
 from tests.support.scenes.helper_side import HELPER
 from tests.support.waiting import until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 API = "shop/Deployment/api"
 

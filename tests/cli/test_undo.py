@@ -70,7 +70,7 @@ def test_nothing_is_pending_where_chaosd_never_started(shop: Shop) -> None:
     assert "has not started" in answer.err
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_failed_undo_is_reported(shop: Shop) -> None:
     """The API server refuses: exit 1, and why."""
     holding(shop)
@@ -184,7 +184,7 @@ def test_status_shows_strays(shop: Shop) -> None:
     assert "chaosd undo node-b" in shop.say("status").out
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_status_works_without_access_to_nodes(shop: Shop) -> None:
     """They are slow to read, or can't be read now: all the rest is said."""
     holding(shop)
@@ -203,7 +203,7 @@ def test_a_stray_that_stays_is_reported(shop: Shop) -> None:
     assert (answer.code, "node-a is not back" in answer.err) == (1, True)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_an_unreadable_stray_is_not_reported_as_restored(shop: Shop) -> None:
     """Nodes can't be listed now: the one that is named is read by itself, and has the taint."""
     shop.write(Ledger())

@@ -115,7 +115,7 @@ def ask_toolkit(shop: Shop, timeout: float) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_chaos_toolkit_waits_for_the_result(shop: Shop) -> None:
     """The verdict is `recovered` throughout, which the documented tolerance accepts."""
     with leading(shop):
@@ -207,7 +207,7 @@ def test_without_a_leader_there_is_still_a_report(shop: Shop) -> None:
     assert shop.ledger().requests == {}
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_timeout_is_inconclusive(shop: Shop) -> None:
     with leading(shop):
         answer = ask(shop, "--timeout", "1", "-o", "json")
@@ -216,7 +216,7 @@ def test_a_timeout_is_inconclusive(shop: Shop) -> None:
     assert "timed out" in " ".join(shown["details"])
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_timeout_cancels_a_request_that_has_not_begun(shop: Shop) -> None:
     with leading(shop):
         pass  # its Lease stays, and nobody takes requests
@@ -225,7 +225,7 @@ def test_a_timeout_cancels_a_request_that_has_not_begun(shop: Shop) -> None:
     assert pending_requests(shop.ledger(), shop.now) == ()
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.usefixtures("_hears_the_terminal")
 @pytest.mark.parametrize("options", [(), ("--verdict",)])
 def test_ctrl_c_cancels_a_request_that_has_not_begun(shop: Shop, options: tuple[str, ...]) -> None:
@@ -258,7 +258,7 @@ def test_a_ledger_that_is_lost_after_the_kill_is_not_taken_for_no_kill(shop: Sho
         assert ask(shop).code == 4
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.usefixtures("_hears_the_terminal")
 def test_ctrl_c_says_that_the_kill_goes_on(shop: Shop) -> None:
     arguments = ("attempt", "web", "--target", WEB, "--verdict")

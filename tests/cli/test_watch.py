@@ -16,7 +16,7 @@ from chaosd.ledger.ledger import Ledger
 from tests.cli.shop import FILE, Shop
 from tests.support.waiting import PATIENCE
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("_hears_the_terminal")]
+pytestmark = [pytest.mark.realtime, pytest.mark.usefixtures("_hears_the_terminal")]
 
 
 @contextmanager

@@ -11,7 +11,8 @@ from tests.contract.sites import real_site, sandbox_site
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """One run for each site."""
     if "site" in metafunc.fixturenames:
-        names = ["sandbox", "real"] if metafunc.config.getoption("--real") else ["sandbox"]
+        real = pytest.param("real", marks=pytest.mark.realtime)
+        names = ["sandbox", real] if metafunc.config.getoption("--real") else ["sandbox"]
         metafunc.parametrize("site", names, indirect=True, scope="session")
 
 

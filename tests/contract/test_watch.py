@@ -11,7 +11,7 @@ from tests.contract.manifests import Json, config_map, pod
 from tests.contract.site import PARTIAL, Place
 from tests.support.waiting import until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 OURS = "metadata.name!=kube-root-ca.crt"
 

@@ -114,7 +114,7 @@ def test_the_kills_with_how_long_they_took(shop: Served) -> None:
     assert {item["victim"].split("-")[0] for item in kills} <= {"shop/web", "shop/cart"}
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_plan_is_that_of_the_command(shop: Served) -> None:
     """The same kills as ``chaosd plan``, as far as both look."""
     answer = shop.json("plan")
@@ -412,7 +412,7 @@ def test_a_workload_is_explained_without_its_namespace(shop: Served) -> None:
 # ---- the OpenAPI document
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_real_answers_fit_the_openapi_document(shop: Served) -> None:
     """Each has what the document requires, and no field that the document lacks."""
     document = shop.json("openapi.json")

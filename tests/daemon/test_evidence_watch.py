@@ -63,7 +63,7 @@ class Watched(World):
         return {s.labels["workload"]: s.labels["opted_in"] for f in families for s in f.samples}
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_it_reads_after_the_first_scrape_after_a_kill_and_when_the_figures_are_old(
     tmp_path: Path,
 ) -> None:

@@ -100,7 +100,7 @@ def test_a_command_outside_the_pod_queries_nothing():
     assert elsewhere.has_unchecked
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_prometheus_that_hangs_leaves_the_rest_of_the_answer():
     def hang(_):
         stub.stopping.wait()

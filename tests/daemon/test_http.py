@@ -193,7 +193,7 @@ def test_a_client_that_does_not_read_is_disconnected(told: Told) -> None:
     client.close()
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_client_that_keeps_asking_on_one_connection_loses_no_answer(told: Told) -> None:
     """It asks until a connection that was opened later has run out of time."""
     with (
@@ -223,7 +223,7 @@ def test_localhost_means_ipv4_and_ipv6_loopback(told: Told) -> None:
         assert server.address.startswith("http://[::1]:")
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_deadline_of_a_finished_scrape_logs_nothing(
     told: Told, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -15,7 +15,7 @@ from tests.support.consent import TO_LOST_JOBS
 from tests.support.scenes.helper_side import HELPERS
 from tools.benchmarks.daemon import zone_at_noon
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 POLICIES = {
     "evict": "target: pod",

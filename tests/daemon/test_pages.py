@@ -280,7 +280,7 @@ def test_with_nothing_configured(tmp_path: Path) -> None:
         assert "No policy is configured." in look(result, "/policies").words
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_large_configuration_makes_no_large_page(tmp_path: Path) -> None:
     """With 300 policies the first page stays small, and says where the others are."""
     head, policy = FILE.split("  - name: slow")[0].split("  - name: web")

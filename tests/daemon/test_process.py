@@ -21,7 +21,7 @@ from tests.daemon.site import FILE, Site, only_web
 from tests.support import plain_http
 from tests.support.sandbox import Faults, Rule
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 SPEED = 5.0
 """A lease lasts for seconds of real time, too."""

@@ -16,7 +16,7 @@ from tests.daemon.site import FILE, Site
 from tests.support import plain_http
 from tests.support.sandbox import Denial, Rule
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 
 @pytest.mark.parametrize(

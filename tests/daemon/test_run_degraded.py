@@ -14,7 +14,7 @@ from tests.daemon.site import FILE, Site
 from tests.support import scenarios
 from tests.support.sandbox import Denial
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 DRAINS = """
 dryRun: false

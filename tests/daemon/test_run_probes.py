@@ -8,7 +8,7 @@ from tests.daemon.child import Child
 from tests.daemon.site import FILE, Site
 from tests.victims.etcd.stub import Stub, http
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 
 def test_a_probe_that_hangs_stops_kills_and_nothing_else(tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ from tests.daemon.together import together
 from tests.loading.volume import Volume
 from tests.support.scenes.cluster_side import NAMESPACE
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 
 def mounted(site: Site) -> Volume:

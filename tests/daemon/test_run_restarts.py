@@ -12,7 +12,7 @@ from tests.daemon.launch import Executed
 from tests.daemon.site import Site, only_web
 from tests.daemon.together import together
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 LEDGER_PATCH = "patch /api/v1/namespaces/chaosd/configmaps/chaosd-ledger"
 SURVEY = "list /apis/apps/v1/deployments"

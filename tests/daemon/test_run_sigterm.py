@@ -8,7 +8,7 @@ from tests.daemon.child import LEFT_OPEN, Child
 from tests.daemon.hold import Hold
 from tests.daemon.site import Site, only_web
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 EVICTION = "create /api/v1/namespaces/shop/pods/*/eviction"
 LOOK, CHANGE = (

@@ -12,7 +12,7 @@ from tests.real.kubeconfig import write_kubeconfig
 from tests.support.ports import steady_ports
 from tests.support.sandbox import Rule, SandboxServer
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 WAITING = "waiting for the API server: nothing is killed"
 

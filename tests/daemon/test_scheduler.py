@@ -72,7 +72,7 @@ def test_some_attempts_run_and_the_others_say_that_they_had_to_wait(seconds: int
     assert {slot.action_id(0) for slot in due} <= set(ended)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_policy_that_is_due_all_the_time_does_not_crowd_out_a_rare_one() -> None:
     scene, process = overloaded(4, often("flood", 1), often("rare", 45))
     run_for(scene, 200)

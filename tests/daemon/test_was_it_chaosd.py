@@ -18,7 +18,7 @@ from tests.evidence.findings import drops
 from tests.history.kills import over
 from tests.support import scenarios
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 ONE_KILL = FILE[: FILE.index("  - name: slow")].replace("perDay: 2", "perDay: 1")
 

@@ -15,7 +15,7 @@ from tests.support.scenes.witnesses import DB, SETS
 from tests.support.waiting import until
 from tools.benchmarks.crowd import silent
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 FILE = """
 dryRun: false

@@ -42,7 +42,7 @@ def test_overlapping_stalls_count_once():
     assert count_seconds([(8, 9), (0, 4), (1, 2), (3, 5)]) == 6
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_summary_names_a_replay_under_xdist(tmp_path):
     (tmp_path / "test_it.py").write_text(
         "from tests.e2e.disturbance import Mismatch\n"

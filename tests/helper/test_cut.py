@@ -26,7 +26,7 @@ from tests.helper.networks import (
 from tests.support.missing import find_program
 from tests.support.waiting import until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 
 @pytest.fixture(autouse=True, scope="module")

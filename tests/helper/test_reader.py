@@ -14,7 +14,7 @@ from tests.helper.machines import CONTAINER, OTHER
 from tests.helper.networks import NODE, VICTIM, Node, inside, listen, on_a_node, run
 from tests.support.waiting import until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 CALL = b"x" * 100
 _IP_FREEBIND = 15

@@ -14,7 +14,7 @@ from tests.helper.frozen_server import GET, GRPC, HTTP, MAX_STREAMS, Server
 from tests.helper.networks import NODE, NODE_V6, VICTIM, Node, inside, listen, on_a_node
 from tests.support.waiting import until
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 LIMIT, HOLD = 35, 44
 REQUEST = b"x" * 20

@@ -8,7 +8,7 @@ from chaosd.evidence.wording.conclusion import conclude
 from tests.measure.kills import PROBED, Kills, web
 from tests.support.marks import linux_only
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 
 @linux_only

@@ -48,7 +48,7 @@ def partial_drain():
     return scene, process
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_last_release_reads_every_kind_of_kill_and_knows_what_to_undo(tmp_path):
     under_way = [held(), partial_drain(), freezes.frozen_scene(), cuts.cut_scene()]
     texts = [process.context.store.read().document.text for _, process in under_way]

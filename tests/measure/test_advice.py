@@ -115,7 +115,7 @@ def test_advice_on_stopping_fits_the_stack(code: str, container: Any, advice: st
     assert advice in remedy if advice else remedy == "Drain."
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("strategy", ["Recreate", "RollingUpdate"])
 def test_a_patch_warns_if_its_rollout_stops_all_pods(tmp_path, strategy: str) -> None:
     def fill(cluster) -> None:

@@ -20,7 +20,7 @@ from tests.measure.backends import (
 )
 from tests.support.traffic import serve_scrapes
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 OTHER_KILLS = (-13_000, -11_000, -9_500, -6_000, -4_500, -2_900)
 IN_OWN_KILLS = [(at + 5, 20) for at in (FIRST, EARLIER, 0)]

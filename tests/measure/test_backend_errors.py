@@ -42,7 +42,7 @@ from tests.support import scenarios
 from tests.support.traffic import KILLED, counted, serve_scrapes
 from tests.victims.etcd.stub import Request, Stub, http
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 STORIES: dict[str, dict[str, tuple[int, ...]]] = {
     "calm": {"shop-cart": ()},

@@ -15,7 +15,7 @@ from chaosd.ledger.traffic import Counted, OtherServices
 from tests.measure.backends import DAY, EARLIER, FIRST, HEALTH, PAGE, STOCK, Eviction, write_scrapes
 from tests.support.traffic import serve_scrapes
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 BROKEN = Revision("1", "aaaa")
 CALM_KILL = Shown(checks={STOCK: HEALTH}, traffic={STOCK: Counted(others=OtherServices())})

@@ -19,7 +19,7 @@ from tests.support.waiting import until
 SLOW = 2.5
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("pause", [0, 25], ids=["steady", "chaosd was stopped before"])
 def test_a_slow_tail_gets_a_longer_timeout_and_is_then_no_failure(pause):
     numbers, turns = count(), count()

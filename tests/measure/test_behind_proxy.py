@@ -250,7 +250,7 @@ def next_measured(kills):
     return shown
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @named_rows(
     ("keys", "own_answer", "reach"),
     {
@@ -271,7 +271,7 @@ def test_whole_kills(tmp_path, keys, own_answer, reach):
     )
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_late_listener_fails(tmp_path):
     kills = behind_nginx(
         tmp_path,
@@ -282,7 +282,7 @@ def test_a_late_listener_fails(tmp_path):
     assert kills.first(is_measured).checks[WEB].served is Served.NO
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_frozen_application_that_stays_ready_gets_its_fix(tmp_path):
     container = {"readinessProbe": tcp(3000)}
     shown = behind_nginx(tmp_path, FREEZE, OWN_PAGE, container).first(is_measured)
@@ -291,7 +291,7 @@ def test_a_frozen_application_that_stays_ready_gets_its_fix(tmp_path):
     assert shown.freeze.callers_failed is None
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_explain_knows_what_a_crash_has_refuted(tmp_path):
     kills = behind_nginx(tmp_path, CRASH + REQUESTS, OWN_PAGE)
 
@@ -312,7 +312,7 @@ def test_explain_knows_what_a_crash_has_refuted(tmp_path):
     assert "a path that the proxy passes on" in best.advice
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_kill_notes_that_a_sidecar_is_no_proxy(tmp_path):
     def fill(cluster):
         web(2, PROBED | PRE_STOP)(cluster)

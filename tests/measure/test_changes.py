@@ -194,7 +194,7 @@ def slow_starter(cluster: Cluster) -> None:
         node["metadata"]["labels"][OPT_IN] = "true"
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @linux_only
 @named_rows(
     ("keys", "change", "kind"),
@@ -224,7 +224,7 @@ def test_a_healthy_workload_is_not_blamed(
         assert "during the test, " in tell_intent(intent).cost.lower()
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @linux_only
 def test_the_other_pods_of_a_take_are_chaosds_own(tmp_path: Path) -> None:
     kills = Kills(tmp_path, web(4, PROBED | PRE_STOP), f"{EVICT}, take: 2", concurrent=2)
@@ -232,7 +232,7 @@ def test_the_other_pods_of_a_take_are_chaosds_own(tmp_path: Path) -> None:
         assert not kills.next().changes
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @linux_only
 def test_changes_are_noted_until_a_failover_is_over(tmp_path: Path) -> None:
     """Without a Service, the sampler ends at once."""

@@ -129,7 +129,7 @@ def test_a_broken_answer_is_a_failed_try(data: bytes, error: str) -> None:
         assert dial(0, HOST, port, CALL, 30) == Sample(0, error)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize(
     ("data", "why"),
     [

@@ -137,7 +137,7 @@ def test_a_cut_that_ended_early_rules_nothing_out():
     assert find_weaknesses(SPAN, watch(), "dns", is_complete=False).passed == {}
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize(
     ("behaviour", "outcome", "codes", "most_requests"),
     [
@@ -163,7 +163,7 @@ def test_a_whole_cut(tmp_path, behaviour, outcome, codes, most_requests):
     assert 0 < shown.cut_pod.requests <= most_requests
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("is_annotated", [False, True])
 def test_a_cut_doubts_a_container_that_may_be_an_unknown_proxy(tmp_path, is_annotated):
     notes = {WHEN_CUT: "unused"} | ({DEFAULT_CONTAINER: "gate"} if is_annotated else {})
@@ -180,7 +180,7 @@ def test_a_cut_doubts_a_container_that_may_be_an_unknown_proxy(tmp_path, is_anno
     assert (check.proxied and check.proxied.container) == (None if is_annotated else "gate")
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_gap_from_failed_reads_is_not_put_on_chaosds_cpu(tmp_path):
     fill = web(2, PROBED, {WHEN_CUT: "fails"}, PATH | {"chaosd.io/cut": "dns"})
     kills = Kills(tmp_path, fill, EVICT.replace("evict", "cut, hold: 20s"))
@@ -199,7 +199,7 @@ def test_a_gap_from_failed_reads_is_not_put_on_chaosds_cpu(tmp_path):
     assert check.why.endswith("permission denied")
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_kubelets_event_tells_why_a_container_restarted_during_a_cut(tmp_path):
     fill = web(2, PROBED, notes={"chaosd.io/cut": "dns"})
     kills = Kills(tmp_path, fill, LONG_CUT)
@@ -221,7 +221,7 @@ def test_the_kubelets_event_tells_why_a_container_restarted_during_a_cut(tmp_pat
     assert (intent.shown.cut_pod.restarts, intent.cut.seconds) == (1, 20)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_cut_without_packets_says_that_its_path_could_not_be_requested(tmp_path):
     notes = PATH | {"chaosd.io/cut": "dns"}
     grpc = {"ports": [HTTP | {"name": "grpc"}]}
@@ -237,7 +237,7 @@ def test_a_cut_without_packets_says_that_its_path_could_not_be_requested(tmp_pat
     assert "needs a port that speaks HTTP/1.1" in check.why
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @named_rows(
     ("before", "during", "why"),
     {

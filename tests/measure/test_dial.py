@@ -126,7 +126,7 @@ def test_a_reset_by_a_proxy_counts_as_refused() -> None:
     assert tried == Sample(0, "connection reset by peer")
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize(("method", "one_in"), [(Method.PATH, 1), (Method.PROBE_PATH, 5)])
 def test_hanging_tries_block_no_others_and_a_probe_path_is_requested_rarely(
     method: Method, one_in: int

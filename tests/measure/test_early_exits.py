@@ -51,7 +51,7 @@ def test_without_the_sleep_action_the_image_needs_the_command():
     assert remedy.startswith("Add the command of its preStop hook to the image of container main.")
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_hook_that_did_not_wait_is_replaced(tmp_path):
     kills = Kills(tmp_path, web(2, PROBED | runs("sleep", "20s")))  # the sandbox lacks the suffix
     with kills.site, kills.daemon:
@@ -95,7 +95,7 @@ def workers(cluster):
         item["spec"]["template"]["metadata"]["annotations"] = {ON_SIGTERM: "die"}
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_an_old_worker_that_is_gone_before_the_first_read_has_an_exit_code(tmp_path):
     kills = Kills(tmp_path, workers)
     cluster, api = kills.site.cluster, kills.daemon.connection.api
@@ -111,7 +111,7 @@ def test_an_old_worker_that_is_gone_before_the_first_read_has_an_exit_code(tmp_p
     assert "(exit code 143)" in samples.evaluate(30).unknown[DROPS_WORK]
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_an_eviction_reads_the_exit_code_of_a_worker(tmp_path):
     shown = Kills(tmp_path, workers).first(lambda check: check.served is Served.NO_SERVICE)
     assert "(exit code 143)" in shown.unknown[DROPS_WORK]

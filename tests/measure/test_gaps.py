@@ -85,7 +85,7 @@ def test_samples_that_could_show_nothing_are_not_missed() -> None:
     assert served_with(Timeline(), grace=1) is Served.YES
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @linux_only
 def test_a_stop_that_cannot_be_dated_withholds_the_pass_of_a_whole_kill(tmp_path: Path) -> None:
     """No try of the Service fails, but the eviction is confirmed only as the pod's sleep ends."""

@@ -16,7 +16,7 @@ from tests.measure.kills import EVICT, PRE_STOP, WEB, Kills, codes, web
 from tests.measure.servers import ANSWER, GOAWAY
 from tests.support.marks import linux_only
 
-pytestmark = [pytest.mark.slow, linux_only]
+pytestmark = [pytest.mark.realtime, linux_only]
 PORT = HTTP["containerPort"]
 
 

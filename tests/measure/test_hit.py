@@ -195,7 +195,7 @@ def test_hooks_are_a_weakness_only_if_the_application_is_no_guess(pod, is_weak):
     assert (STOPS_BEFORE_PROXY in codes(shown)) is is_weak
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_whole_kill_records_that_the_policy_named_a_sidecar(tmp_path):
     def fill(cluster):
         web(2, PROBED)(cluster)

@@ -66,7 +66,7 @@ def evict(kills):
     return intent
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.timeout(180)
 def test_503s_on_kept_connections_fail_until_the_server_closes_them(tmp_path):
     kills = serving(tmp_path, "fails")
@@ -88,7 +88,7 @@ def test_503s_on_kept_connections_fail_until_the_server_closes_them(tmp_path):
     assert "Connection: close" in said
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("image", ["hangs-up", "serves"])
 def test_an_idle_close_passes_and_chaosd_leaves_a_server_that_waits_for_it(tmp_path, image):
     kills = serving(tmp_path, image)

@@ -12,7 +12,7 @@ from chaosd.ledger.shown import Served
 from tests.measure.kills import PROBED, WEB, Kills, web
 from tests.support.marks import linux_only
 
-pytestmark = [pytest.mark.slow, linux_only]
+pytestmark = [pytest.mark.realtime, linux_only]
 _TRIES = 5
 """A busy machine can leave a kill without a measurement."""
 

@@ -18,7 +18,7 @@ from tests.measure.proxies import ENVOY, LINKERD, NO_ROUTE, STRICT_MTLS, Answer,
 from tests.support.marks import linux_only
 from tests.support.tables import named_rows
 
-pytestmark = [pytest.mark.slow, linux_only]
+pytestmark = [pytest.mark.realtime, linux_only]
 DIALECTS = {"linkerd-proxy": LINKERD, "istio-proxy": ENVOY}
 GRPC = {"readinessProbe": {"grpc": {"port": HTTP["containerPort"]}}}
 

@@ -164,7 +164,7 @@ def test_a_new_leader_says_that_the_measurements_are_lost():
 
 
 @linux_only
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_pipeline_waits_for_a_pod_that_is_slow_to_stop(tmp_path):
     kills = Kills(tmp_path, install("long-shutdown"))
     site = kills.site

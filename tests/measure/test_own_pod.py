@@ -73,7 +73,7 @@ def pods_that_note(hosts: set[str]) -> type[HttpPods]:
     return Pods
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_request_for_one_pod_names_it_because_istio_routes_by_host(tmp_path: Path) -> None:
     hosts: set[str] = set()
     kills = Kills(tmp_path, web(2, PROBED | PRE_STOP, notes=PATH), kubelet=pods_that_note(hosts))
@@ -84,7 +84,7 @@ def test_a_request_for_one_pod_names_it_because_istio_routes_by_host(tmp_path: P
     assert not proxied.is_outside_mesh
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_requests_of_a_cut_name_its_pod(tmp_path: Path) -> None:
     hosts: set[str] = set()
     fill = web(2, PROBED, notes=PATH | {"chaosd.io/cut": "dns"})
@@ -129,14 +129,14 @@ def from_own_sidecar(kills: Kills) -> Kills:
     return kills
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_requests_through_its_own_sidecar_clear_a_weakness(tmp_path: Path) -> None:
     kills = from_own_sidecar(Kills(tmp_path, web(2, PROBED | PRE_STOP, notes=PATH)))
     with kills.site, kills.daemon:  # a busy machine may spoil a measurement
         assert any(DROPS_CONNECTIONS in kills.next().passed for _ in range(5))
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_connections_through_its_own_sidecar_pass_nothing(tmp_path: Path) -> None:
     keys = f"{EVICT}, serviceCheck: connections"
     kills = from_own_sidecar(Kills(tmp_path, web(2, PROBED | PRE_STOP), keys))

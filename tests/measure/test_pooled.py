@@ -175,7 +175,7 @@ FLAWED = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.timeout(180)
 @pytest.mark.parametrize(("code", "fill"), FLAWED.values(), ids=FLAWED)
 def test_a_weakness_is_found_patched_and_confirmed(tmp_path, code, fill):
@@ -202,7 +202,7 @@ def test_a_weakness_is_found_patched_and_confirmed(tmp_path, code, fill):
             assert "a connection that chaosd kept open" in texts[output].lower(), output
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize(
     "keys", [f"{EVICT}, serviceCheck: connections", REQUESTS], ids=["connections", "requests"]
 )
@@ -233,7 +233,7 @@ class SlowRestart(proxied_pods(NGINX)):
         return is_ready and self._listens_at.get(pod["metadata"]["uid"], now) <= now
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_proxy_that_keeps_its_client_through_a_crash_is_found(tmp_path):
     fill = filled([KITCHEN | {"readinessProbe": GET}, PROXY])
     kills = Kills(tmp_path, fill, f"{CRASH}, serviceCheck: requests", SlowRestart)

@@ -25,7 +25,7 @@ DAY = timedelta(days=1)
 FAILING = web(2, PROBED, {WARM_UP: "1000000000"}, PATH)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_it_draws_another_and_the_report_says_why(tmp_path):
     def fill(cluster):
         FAILING(cluster)
@@ -111,7 +111,7 @@ def test_a_namespace_full_of_failing_checks_leaves_the_others_their_order():
         scene.run(5)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("notes", [PATH, {}], ids=["its owner's path", "its probe's path"])
 def test_a_check_that_hangs_is_waited_for_even_if_the_attempt_is_late(tmp_path, notes):
     class Silent(HttpPods):

@@ -46,7 +46,7 @@ def isolated(folder, kubelet, keys=EVICT_WEB, sidecars=()):
     return kills
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("cause", [CheckCause.NETWORK_POLICY, CheckCause.UNREACHABLE])
 def test_the_result_names_the_network_policy_or_the_suspicion(tmp_path, cause):
     kills = isolated(tmp_path, Unreachable)
@@ -57,7 +57,7 @@ def test_the_result_names_the_network_policy_or_the_suspicion(tmp_path, cause):
     assert ("neighbors-only" in check.why) == (cause is CheckCause.NETWORK_POLICY)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_it_is_named_in_a_mesh_where_one_failed_request_ends_the_traffic(tmp_path):
     keys = f"{EVICT_WEB}, serviceCheck: requests"
     kills = isolated(tmp_path, Unreachable, keys, [{"name": "linkerd-proxy"}])
@@ -65,7 +65,7 @@ def test_it_is_named_in_a_mesh_where_one_failed_request_ends_the_traffic(tmp_pat
     assert check.served is Served.NOT_MEASURED
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_skipped_attempt_names_it_too(tmp_path):
     def failing_checks():
         slot = Slot("web", EVERY_WORKLOAD, kills.context.clock.now())
@@ -77,7 +77,7 @@ def test_a_skipped_attempt_names_it_too(tmp_path):
         assert "NetworkPolicy neighbors-only" in until(failing_checks, "a failed check")[0]
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_policy_that_the_network_ignores_changes_nothing(tmp_path):
     shown = isolated(tmp_path, HttpPods).first(lambda check: check.served is Served.YES)
     assert shown.checks[WEB].cause is None
@@ -91,14 +91,14 @@ def beside_canary(folder, pods=None, kubelet=HttpPods):
     return Kills(folder, fill, EVICT_WEB, kubelet)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize(("pods", "served"), [({}, Served.YES), ({WARM_UP: "8"}, Served.NO)])
 def test_a_workload_gets_its_own_result_beside_a_healthy_canary(tmp_path, pods, served):
     shown = beside_canary(tmp_path, pods).first(lambda check: check.served is served)
     assert shown.checks[WEB].method is Method.PATH
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_canary_that_fails_meanwhile_accuses_nobody(tmp_path):
     class FailingCanary(HttpPods):
         """The canary stays Ready, and refuses connections while another pod stops."""
@@ -154,7 +154,7 @@ def test_rare_failures_may_be_a_siblings_that_direct_tries_missed(failing, is_su
     assert bool(health.why_suspect(tries, direct)) == is_suspect
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_service_without_any_pod_is_a_failure_whatever_became_of_the_canary(tmp_path):
     class SameFate(HttpPods):
         """Nobody is Ready for a while after an eviction, as if all had been on a drained node."""

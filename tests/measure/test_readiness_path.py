@@ -243,7 +243,7 @@ def test_the_step_is_another_path_and_no_sleep():
     assert steps["error responses"] in tell(judge(observe(4), is_direct=False)).next_step
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @linux_only
 def test_a_whole_eviction_does_not_accuse_it(tmp_path):
     """The only pod gets all requests until its successor is Ready."""

@@ -30,7 +30,7 @@ from tests.support.sandbox import Faults, Rule
 from tests.support.waiting import until
 from tools.benchmarks.crowd import silent
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 FILE = """
 dryRun: false

@@ -36,7 +36,7 @@ from tests.support.marks import linux_only
 from tests.support.sandbox import Denial, Rule
 from tests.support.scenes.partial_drains import on_n1
 
-pytestmark = [pytest.mark.slow, linux_only]
+pytestmark = [pytest.mark.realtime, linux_only]
 
 
 @pytest.mark.parametrize(

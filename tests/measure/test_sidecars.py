@@ -70,7 +70,7 @@ def test_the_patch_for_many_sidecars_can_be_stored():
     assert len(patch) < MAX_TEXT_BYTES
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_real_kill_tells_written_from_injected_sidecars_and_sees_the_balancer(tmp_path):
     def fill(cluster):
         web(2, PROBED)(cluster)

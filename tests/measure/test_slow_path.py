@@ -71,21 +71,21 @@ def drain_with_connection_close(server: SlowServer) -> None:
     server.quick = CLOSING
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("stop", [SlowServer.close, drain_with_connection_close])
 def test_a_server_that_finishes_its_requests_passes(stop: Callable[[SlowServer], None]) -> None:
     shown = Check().stopped_by(stop)
     assert ([*shown.passed], shown.weaknesses, shown.unknown) == ([CUTS_REQUESTS], (), {})
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("last_words", [b"", OK[:-1], ERROR], ids=["nothing", "half", "500"])
 def test_a_server_that_ends_its_requests_cuts_them(last_words: bytes) -> None:
     shown = Check().stopped_by(lambda server: server.abort(last_words))
     assert (codes(shown), shown.passed) == ({CUTS_REQUESTS}, {})
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_half_an_answer_without_a_length_clears_nobody() -> None:
     def drain_too_briefly(server: SlowServer) -> None:
         drain_with_connection_close(server)
@@ -97,7 +97,7 @@ def test_half_an_answer_without_a_length_clears_nobody() -> None:
     assert (shown.passed, shown.weaknesses) == ({}, ())
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_failed_request_is_followed_by_a_quick_one() -> None:
     """By the next slow one the pod may be gone, and nothing would show that it was stopping."""
     check = Check(seconds=3)
@@ -106,7 +106,7 @@ def test_a_failed_request_is_followed_by_a_quick_one() -> None:
     assert check.server.paths.count(["/ready"]) > check.server.slow_requests + 1
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_requests_are_few_and_each_follows_an_answer_on_its_connection() -> None:
     check = Check(seconds=3)
     assert "not seen starting to shut down" in check.run()
@@ -114,7 +114,7 @@ def test_requests_are_few_and_each_follows_an_answer_on_its_connection() -> None
     assert {tuple(paths) for paths in check.server.paths} == {("/ready",), ("/ready", "/slow")}
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_requests_wait_for_the_end_of_a_prestop_sleep() -> None:
     """Else all would be used up before SIGTERM."""
     check = Check(sleep=500)
@@ -123,7 +123,7 @@ def test_requests_wait_for_the_end_of_a_prestop_sleep() -> None:
     assert check.server.slow_requests == 1
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_no_request_could_last_until_the_pod_is_killed() -> None:
     check = Check(grace=20, seconds=4)
     check.run()
@@ -224,7 +224,7 @@ class HastyPods(HttpPods):
         super().kill(pod)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @linux_only
 def test_a_prestop_sleep_does_not_hide_cut_requests(tmp_path: Path) -> None:
     """The trial takes longer than the baseline, and the kill waits for it."""

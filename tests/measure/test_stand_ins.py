@@ -16,7 +16,7 @@ from tests.support import scenarios
 from tests.support.marks import linux_only
 from tests.support.scenes.partial_drains import on_n1
 
-pytestmark = [pytest.mark.slow, linux_only]
+pytestmark = [pytest.mark.realtime, linux_only]
 CAREFUL = PROBED | PRE_STOP
 SLOW_START = {START: "15"}
 

@@ -145,7 +145,7 @@ def served(cluster: Cluster) -> None:
     scenarios.endpoints(cluster, "shop", "late")
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_kill_records_the_errors_that_users_saw(live_url: str, tmp_path: Path) -> None:
     """Beside what the pods themselves showed."""
     text = FILE.replace("every: 1s", "every: 10s").replace("perDay: 100", "perDay: 1")

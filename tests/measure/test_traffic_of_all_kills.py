@@ -36,7 +36,7 @@ from tests.support.scenes.scene import only
 from tests.support.traffic import KILLED, ask, counted, serve_scrapes
 from tests.victims.etcd.stub import Request, Stub, http
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 type Rates = Callable[[int], tuple[float, float]]
 """Successes and errors in one second, by the seconds since the kill."""

@@ -30,7 +30,7 @@ def messenger(found: Served) -> Messenger:
     return Messenger(found.daemon.context, connection.api, connection.namespace, tuple)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_owner_is_notified_once_whoever_leads(tmp_path: Path) -> None:
     """An address that fails keeps nobody else from hearing of it, and is in no log line."""
     posts: list[dict[str, Any]] = []
@@ -65,7 +65,7 @@ def test_the_owner_is_notified_once_whoever_leads(tmp_path: Path) -> None:
         assert "secret-path" not in str(result.daemon.lines)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_failure_does_not_wait_for_the_retry_of_a_routine_message(tmp_path: Path) -> None:
     posts: list[dict[str, Any]] = []
     folder = tmp_path / "addresses"

@@ -18,7 +18,7 @@ from tests.support.loopback import Exchange, serving
 LINES = "Add:\n  spec:\n    replicas: 2 # <two> & more"
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_webhook_and_a_mailbox() -> None:
     """Lines to add keep their indentation."""
     posts: list[dict[str, Any]] = []
@@ -32,7 +32,7 @@ def test_a_webhook_and_a_mailbox() -> None:
     assert LINES in mail.get_content().replace("\r", "")
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("status", [403, 500])
 def test_a_refusal_reports_only_its_status(status: int) -> None:
     """Not the address."""
@@ -40,7 +40,7 @@ def test_a_refusal_reports_only_its_status(status: int) -> None:
         assert send(hook, "x", "y") == f"the service answered {status}"
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_hanging_service_times_out() -> None:
     """It accepts the connection, and never answers."""
     began = time.monotonic()
@@ -61,7 +61,7 @@ def test_a_sender_that_dies_does_not_blame_the_service(tmp_path: Path, end: str)
     assert said.startswith(b"chaosd's sending process ended")
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_closed_port_is_unreachable() -> None:
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
@@ -96,7 +96,7 @@ def test_an_address_in_another_encoding_is_named(tmp_path: Path, encoding: str) 
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("is_redirected", [False, True])
 def test_no_message_goes_over_http_to_a_public_host(is_redirected: bool) -> None:
     """The server is also the proxy, behind which a name can't be shown to be private."""

@@ -138,7 +138,7 @@ def test_a_server_that_is_down_fails_and_an_unknown_host_is_inconclusive(
     assert ask_prometheus(asker, f"http://127.0.0.1:{port}")[0] is State.UNKNOWN
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_hanging_server_times_out(asker: ProbeChecker) -> None:
     """After 5 seconds, although it goes on sending."""
     with Stub(lambda _: iter(lambda: (stub.stopping.wait(0.1) and b"") or b" ", b"")) as stub:

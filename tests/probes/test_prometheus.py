@@ -20,7 +20,7 @@ from tests.support.scenes.scene import Scene, codes, configured
 from tests.support.waiting import until
 from tests.tools.monitoring.prometheus import Prometheus, program
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 ALERTS = [
     {"alert": "KubeAPIDown", "expr": "vector(1)", "labels": {"severity": "critical"}},

@@ -197,7 +197,7 @@ def test_a_drain_is_called_off_once_broken_pods_may_be_missing():
     assert scene.victims() == []
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_hanging_review_does_not_keep_the_lease(tmp_path):
     hangs, ends = Event(), Event()
 

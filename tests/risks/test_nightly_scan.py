@@ -108,7 +108,7 @@ def test_it_says_which_rules_it_skipped(tmp_path: Path) -> None:
         assert (counts["budget-never-allows"], "one-replica" in counts) == (1, False)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_failed_scan_is_repeated_and_one_that_crashed_the_process_is_not(tmp_path: Path) -> None:
     """By the same process some minutes later; the next one takes it that the check has ended it."""
     with served(tmp_path, f"seed: x\n{FILE}", at=DUE + timedelta(minutes=1)) as found:

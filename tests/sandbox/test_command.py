@@ -39,7 +39,7 @@ def script(path: Path, text: str) -> Path:
     return path
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_demo_with_a_file_ends_after_five_recoveries(tmp_path: Path) -> None:
     file = tmp_path / "mine.yaml"
     file.write_text(OWN_FILE)
@@ -66,7 +66,7 @@ def test_another_program_is_refused(tmp_path: Path, text: str | None, words: str
     assert words in answer.err
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_member_that_never_starts_is_reported_with_its_output(tmp_path: Path) -> None:
     """Once; and the sandbox goes on until it is ended."""
     text = 'echo "etcd Version: 0"; echo "no such flag: $1"; exit 1'

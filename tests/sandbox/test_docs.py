@@ -74,7 +74,7 @@ def test_the_python_example_runs() -> None:
     assert web["metadata"]["labels"] == {"chaosd.io/enabled": "true"}
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_other_commands_do_not_import_the_sandbox() -> None:
     """So it costs them no time."""
     program = (

@@ -14,7 +14,7 @@ from chaosd.sandbox.server import AcceleratedClock, SandboxServer
 from tests.support import scenarios
 from tests.support.missing import find_program
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 type Kubectl = Callable[..., str]
 SPEED = 20.0

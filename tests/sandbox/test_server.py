@@ -126,7 +126,7 @@ def test_a_watch_can_meet_a_fault(server: SandboxServer, client: httpx.Client) -
     assert server.api.journal.requests[-1].verb == "watch"
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_official_client_works(
     server: SandboxServer, client: httpx.Client, tmp_path: Path
 ) -> None:

@@ -142,7 +142,7 @@ def test_any_text_is_read_or_gets_a_hint(text: str) -> None:
         assert str(error).startswith("is "), error  # noqa: PT017
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_library_is_loaded_only_for_what_is_not_iso_8601() -> None:
     program = (
         "import sys, datetime, chaosd.daemon.web_routes, chaosd.schedule.typed_time as it\n"

@@ -1,4 +1,4 @@
-"""The last lines of a run: what it left out, what was missing, and what should be marked slow."""
+"""The last lines of a run: what it left out, what was missing, and which tests need a mark."""
 
 import os
 from collections import Counter
@@ -8,11 +8,17 @@ from typing import Any
 import pytest
 
 from tests.support.missing import INSTALL
+from tests.support.waiting import pauses
 
 QUICK = "not slow"
 """What `make test` gives to pytest's ``-m``."""
-MAX_CPU_SECONDS = 3.0
+MAX_SECONDS = 3.0
+"""How long a quick test may compute, and how long it may wait."""
 _MAX_WARNINGS = 5
+_WARNINGS = {
+    "cpu_seconds": "took {:.1f} s of CPU: make it quicker, or mark it slow",
+    "waited_seconds": "waited for {:.1f} s: use virtual time, or mark it realtime",
+}
 
 
 def _cpu_seconds() -> float:
@@ -35,9 +41,9 @@ def describe_skips(reasons: Sequence[str]) -> Iterator[str]:
 class Summary:
     """A pytest plugin. With xdist, the workers count and measure, and the controller prints."""
 
-    def __init__(self, config: pytest.Config, max_cpu_seconds: float = MAX_CPU_SECONDS) -> None:
+    def __init__(self, config: pytest.Config, max_seconds: float = MAX_SECONDS) -> None:
         self._is_quick = config.getoption("markexpr") == QUICK
-        self._max_cpu_seconds = max_cpu_seconds
+        self._max_seconds = max_seconds
         self._counts: dict[str, Any] = getattr(config, "workeroutput", {})
         self._counts["slow"] = 0
         self._began = 0.0
@@ -52,12 +58,14 @@ class Summary:
 
     def pytest_runtest_logstart(self) -> None:
         self._began = _cpu_seconds()
+        pauses.clear()
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, Any, Any]:
         report = yield
         if report.when == "teardown" and not item.get_closest_marker("static"):
             report.cpu_seconds = _cpu_seconds() - self._began
+            report.waited_seconds = sum(pauses)
         return report
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
@@ -67,15 +75,13 @@ class Summary:
             terminalreporter.line(line, yellow=True)
         if not self._is_quick:
             return
-        costs = [(getattr(each, "cpu_seconds", 0), each.nodeid) for each in stats.get("", ())]
-        for seconds, test in sorted(costs, reverse=True)[:_MAX_WARNINGS]:
-            if seconds > self._max_cpu_seconds:
-                advice = "make it quicker, or mark it slow"
-                terminalreporter.line(
-                    f"WARNING: {test} took {seconds:.1f} s of CPU: {advice}", yellow=True
-                )
+        for figure, warning in _WARNINGS.items():
+            costs = [(getattr(each, figure, 0), each.nodeid) for each in stats.get("", ())]
+            for seconds, test in sorted(costs, reverse=True)[:_MAX_WARNINGS]:
+                if seconds > self._max_seconds:
+                    terminalreporter.line(f"WARNING: {test} {warning.format(seconds)}", yellow=True)
         if count := self._counts["slow"]:
             terminalreporter.line(
                 f"LEFT OUT {count}: they need real time or a long simulation."
-                " `make test-slow` runs them"
+                " `make test-slow test-realtime` runs them"
             )

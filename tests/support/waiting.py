@@ -6,6 +6,8 @@ from collections.abc import Callable
 PATIENCE = 60.0
 """Seconds after which something counts as never happening."""
 _PAUSE = 0.02
+pauses: list[float] = []
+"""The seconds of each pause since the test began, for the summary of a run."""
 
 
 def until[T](ask: Callable[[], T | None], what: object = "", seconds: float = PATIENCE) -> T:
@@ -20,5 +22,6 @@ def until[T](ask: Callable[[], T | None], what: object = "", seconds: float = PA
             words = what() if callable(what) else what
             raise AssertionError(f"still not after {seconds:g} s: {words or ask}; {answer!r}")
         time.sleep(pause)
+        pauses.append(pause)
         pause = min(pause * 1.5, 0.5)
     return answer

@@ -14,7 +14,7 @@ from tests.support.sandbox import Rule
 from tests.support.waiting import until
 from tests.tryout.laptop import CONTEXT, WEB, Laptop
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 needs_pod_addresses = pytest.mark.skipif(sys.platform != "linux", reason="needs 127.0.0.0/8")
 API_SERVER = "127.0.0.1"
 

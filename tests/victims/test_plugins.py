@@ -345,7 +345,7 @@ def test_without_the_package_nothing_is_killed() -> None:
     assert f"no installed package provides {NAME}" in reason.detail
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_documented_configuration_is_valid(tmp_path: Path) -> None:
     """Its own keys are checked like all others."""
     text = shown("yaml", "policies:")

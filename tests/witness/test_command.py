@@ -24,7 +24,7 @@ METRICS = {
 REDIS = "redis --url redis://127.0.0.1:1"
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("kind", ["postgresql", "redis"])
 def test_it_serves_the_contract_until_sigterm(servers: Servers, tmp_path: Path, kind: str) -> None:
     (port,) = steady_ports(1)
@@ -46,7 +46,7 @@ def test_it_serves_the_contract_until_sigterm(servers: Servers, tmp_path: Path, 
     assert PASSWORD not in log.read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_cluster_mode_is_refused(servers: Servers) -> None:
     port, bus = steady_ports(2)
     server = servers.redis("cluster-enabled yes", f"cluster-port {bus}")
@@ -88,7 +88,7 @@ def test_bad_input_is_explained(arguments: str, error: str) -> None:
     assert "hunter2" not in result.output
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize(
     ("query", "is_port_taken", "error"),
     [("sslmode=maybe", False, "sslmode"), ("", True, "--listen: can't listen")],

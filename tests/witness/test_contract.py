@@ -18,7 +18,7 @@ from tests.witness.reading import Reader
 from tests.witness.running import QUICK, program, witnessing
 from tests.witness.servers import DEPLOY, Servers
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 
 def test_chaosd_waits_for_a_loss_that_takes_many_read_backs_to_confirm(servers: Servers) -> None:

@@ -28,7 +28,7 @@ def count_new_threads(before: list[threading.Thread]) -> int:
     return len(set(threading.enumerate()) - set(before))
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_clients_that_hang_are_limited_and_dropped(port: int) -> None:
     before = threading.enumerate()
     with ExitStack() as stack:

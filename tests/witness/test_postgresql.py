@@ -18,7 +18,7 @@ from tests.support.waiting import until
 from tests.witness.running import QUICK, witnessing
 from tests.witness.servers import PASSWORD, Postgres, Process, Servers, find_server, running_servers
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 WAITING = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
 SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'chaosd_witness'"

@@ -20,7 +20,7 @@ from tests.support.waiting import until
 from tests.witness.running import QUICK, witnessing
 from tests.witness.servers import PASSWORD, RedisServer, Servers
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 
 def store(server: RedisServer, password: str = PASSWORD) -> Redis:

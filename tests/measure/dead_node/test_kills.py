@@ -6,7 +6,7 @@ from chaosd.evidence.wording.account import tell_intent
 from tests.measure.dead_node.cluster import add, kill_node, outcomes
 from tests.support.marks import linux_only
 
-pytestmark = [pytest.mark.slow, linux_only]
+pytestmark = [pytest.mark.realtime, linux_only]
 FOR_GOOD = {"fails": "for-good"}
 WHILE_DOWN = {"fails": "while-down"}
 

@@ -118,7 +118,7 @@ def late_by(seconds, kills, balancer):
     return answer
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_lag_is_measured_while_the_kill_keeps_its_lock(tmp_path):
     with behind(tmp_path) as (kills, balancer):
         balancer.answer = late_by(12, kills, balancer)
@@ -135,7 +135,7 @@ def test_a_lag_is_measured_while_the_kill_keeps_its_lock(tmp_path):
     assert f"Host: {HOST}:{balancer.port}\r\n".encode() in balancer.requests[0]
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_host_that_refused_gets_no_request_in_the_next_kill(tmp_path):
     with behind(tmp_path, lambda: "429 Slow") as (kills, balancer):
         assert any("last 7 days" in kills.next().front_door.why for _ in range(4))
@@ -156,7 +156,7 @@ def _veto(kills):
         deployment["metadata"]["labels"]["chaosd.io/enabled"] = "false"
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize(
     ("change", "why"), [(_halt, "halted"), (_add_rival, "shop/out"), (_veto, "vetoed")]
 )

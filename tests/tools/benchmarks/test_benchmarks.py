@@ -22,7 +22,7 @@ def measure() -> Iterator[Callable[[str], list[Figure]]]:
         yield cache(lambda name: list(BENCHMARKS[name](lab)))
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("name", [name for name in BENCHMARKS if name not in ONLY_WHEN_NAMED])
 def test_each_benchmark_returns_figures(measure: Callable[[str], list[Figure]], name: str) -> None:
     """Every figure is a number, and those with a baseline say what it is."""

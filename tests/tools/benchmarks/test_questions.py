@@ -39,7 +39,7 @@ def test_a_row_names_its_missed_goals(text: str, reach: Reach, cost: Cost, remar
     assert format_row(Question(text, reach), [cost], 1000).endswith(f"| {remarks} |")
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.skipif(not HAS_PROC, reason="needs Linux's /proc")
 def test_another_checkout_runs_its_own_code(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]

@@ -319,7 +319,7 @@ CASES = (
 )
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.parametrize("case", CASES, ids=lambda case: f"{case.alert}: {case.name}")
 def test_an_alert_fires_as_its_case_expects(tmp_path: Path, case: Case) -> None:
     """It fires with these labels and these words, or it doesn't."""

@@ -248,7 +248,7 @@ def test_it_works_without_a_cluster_label(prometheus: Prometheus) -> None:
     assert clusters == [("this cluster", "none", "var-cluster=")]
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_nothing_is_claimed_before_the_evidence_is_read(prometheus: Prometheus) -> None:
     """No query makes up a zero, and each panel has its own words for having no data."""
     for panel in (each for each in panels(RESILIENCE) if each["title"] != EVERY_CLUSTER.title):

@@ -16,7 +16,7 @@ from tests.tools.monitoring.prometheus import Prometheus, program
 from tools.monitoring.files import DASHBOARD
 from tools.monitoring.promql import range_total
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.realtime, pytest.mark.timeout(300)]
 
 SCRAPE = 30
 STEP = 900

@@ -73,7 +73,7 @@ def named(prometheus: Prometheus) -> set[str]:
     return {re.sub(r"_(bucket|count|sum)$", "", name) for name in prometheus.metrics()}
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.timeout(600)
 def test_every_expression_has_data(prometheus: Prometheus) -> None:
     """Each of every panel, alert and variable parses, names only what is there, and had data that
@@ -81,7 +81,7 @@ def test_every_expression_has_data(prometheus: Prometheus) -> None:
     assert [result for item in EVERY if (result := wrong(item, prometheus))] == []
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.timeout(600)
 def test_the_results_agree_with_the_history(prometheus: Prometheus, day: Day) -> None:
     """In the tiles, the plot, the table and the counter. The day has dry runs, a refusal, a restart
@@ -117,13 +117,13 @@ def test_the_results_agree_with_the_history(prometheus: Prometheus, day: Day) ->
     assert counted == tally + Counter(survived=1)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_lost_data_is_shown_without_alert_rules(prometheus: Prometheus) -> None:
     shown = prometheus.during(of_panel("Alerts A").asked, END, END)
     assert [series["metric"] for series in shown] == [{"alert": "DataLost"}]
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_every_metric_has_a_series(prometheus: Prometheus) -> None:
     """What is declared is served by a process that has something to tell."""
     missing = {metric.name for metric in DECLARED} - named(prometheus)
@@ -148,7 +148,7 @@ def test_every_metric_is_used(metric: Declared) -> None:
         )
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 @pytest.mark.timeout(600)
 def test_a_drain_counts_once_and_a_dry_run_not_at_all(prometheus: Prometheus, day: Day) -> None:
     chosen = time_range(START, END)

@@ -20,7 +20,7 @@ from tests.tools.monitoring.expressions import written
 from tests.tools.monitoring.rules import alerts
 from tests.victims.etcd.stub import Request, Stub
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 type Json = dict[str, Any]
 GAUGE = b"\nchaosd_failed_kill_timestamp_seconds{"

@@ -22,7 +22,7 @@ from tests.tools.monitoring.prometheus import Prometheus, rules_hold
 from tests.tools.monitoring.silence import Recording
 from tools.monitoring.files import CHART_FILES
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 HOUR = timedelta(hours=1)
 DAY = timedelta(days=1)

@@ -23,7 +23,7 @@ from tests.tools.monitoring.expressions import Expression, Json, of_variables, p
 from tests.tools.monitoring.prometheus import Prometheus, program
 from tools.monitoring.files import RESILIENCE
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 HOSTILE = "<img src=x> .*|( \\ $1 ${owner}"
 TAKEOVER = NOW + timedelta(minutes=10)
 

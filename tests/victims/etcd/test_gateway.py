@@ -123,7 +123,7 @@ def test_a_member_that_answers_only_some_requests_is_not_healthy(
     assert words in looked.error
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_read_without_an_answer_leaves_a_member_that_is_not_healthy() -> None:
     """A member that has just lost its quorum lets reads wait."""
     with Stub(Etcd()) as stub, closing(HttpGateway()) as gateway:
@@ -300,7 +300,7 @@ JSON = st.recursive(
 )
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_no_response_causes_an_unexpected_exception() -> None:
     """Whatever is answered, as HTTP or not: CallFailed with the address, or an answer."""
     with answering() as (stub, asked):

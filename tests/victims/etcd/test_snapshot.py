@@ -64,7 +64,7 @@ def test_an_endless_line_is_refused() -> None:
         check(endless)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_an_endless_stream_stops_at_the_deadline() -> None:
     def endless(_request: object) -> Iterator[bytes]:
         yield STREAM_HEAD
@@ -75,7 +75,7 @@ def test_an_endless_stream_stops_at_the_deadline() -> None:
         check(endless, BRIEF)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_memory_does_not_grow_with_the_snapshot() -> None:
     blob = DATABASE * 32
     count = 1024  # 32 MiB

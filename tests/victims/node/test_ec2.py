@@ -115,7 +115,7 @@ def test_the_region_is_that_of_the_zone(zone: str, region: str | None) -> None:
 # ------------------------------------------------------------------ moto
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_a_machine_is_terminated_once_and_that_is_confirmed(
     cloud: Ec2, ec2: Any, instance: str
 ) -> None:
@@ -130,7 +130,7 @@ def test_a_machine_is_terminated_once_and_that_is_confirmed(
     assert states(ec2)[other] == "running"
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_termination_protection_is_detected_in_advance(cloud: Ec2, ec2: Any, instance: str) -> None:
     """Termination protection is seen without an attempt."""
     ec2.modify_instance_attribute(
@@ -139,7 +139,7 @@ def test_termination_protection_is_detected_in_advance(cloud: Ec2, ec2: Any, ins
     assert "protected from termination" in cloud.objection(instance)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_an_unknown_machine_is_gone_and_cannot_be_terminated(cloud: Ec2) -> None:
     """EC2 has forgotten it, or never knew it."""
     unknown = f"aws:///{REGION}a/i-0123456789abcdef0"
@@ -149,7 +149,7 @@ def test_an_unknown_machine_is_gone_and_cannot_be_terminated(cloud: Ec2) -> None
         cloud.terminate(unknown, 5)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_without_credentials_nothing_is_sent(
     moto: str, tmp_path: Any, instance: str, ec2: Any
 ) -> None:
@@ -249,7 +249,7 @@ def step(instance: str) -> Step:
     return Step(1, victim, NOW, NOW + 10 * SECOND, action=StepAction.TERMINATE)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_an_unanswered_request_is_settled_when_the_machine_terminates(
     cloud: Ec2, instance: str
 ) -> None:
