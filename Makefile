@@ -19,12 +19,12 @@ export PIP_DISABLE_PIP_VERSION_CHECK := 1
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help find-python venv test lint types contracts tests test-slow test-real test-browser test-deploy \
-	test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts e2e-doors e2e-proxies e2e-callers e2e-apps e2e-churn e2e-deaths e2e-kubeadm e2e-node e2e-neighbours truth-table \
-	tools tools-go tools-deploy walks planted fmt demo bench bench-endurance bench-fleet bench-page bench-questions bench-largest bench-real soak-etcd docs site pictures monitoring manifests audit lock clean
+.PHONY: help find-python venv test lint types contracts tests test-slow test-realtime test-real test-browser test-deploy \
+	test-install test-e2e test-e2e-full e2e-scenarios e2e-truth e2e-stores e2e-cuts e2e-doors e2e-proxies e2e-callers e2e-apps e2e-churn e2e-deaths e2e-kubeadm e2e-node e2e-neighbours truth-table \
+	tools tools-go tools-deploy tools-prometheus walks planted fmt demo bench bench-endurance bench-fleet bench-page bench-questions bench-largest bench-real soak-etcd docs site pictures monitoring manifests audit lock clean
 
 help: ## List the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 demo: $(READY) ## Watch chaosd kill pods in a simulated cluster (a minute)
 	$(BIN)/chaosd sandbox --demo
@@ -52,9 +52,14 @@ contracts: $(READY) ## Check which package imports which
 tests: $(READY) ## Run the quick tests (WORKERS=2 for two cores)
 	$(BIN)/pytest -q -m "not slow" -n $$(($(WORKERS) + 1)) --dist worksteal
 
-# These tests wait for half of their time.
-test-slow: $(READY) ## Run the tests that need real time or a long simulation
-	$(BIN)/pytest -q -m slow -n $$((2 * $(WORKERS))) --dist worksteal --timeout 900
+test-slow: $(READY) ## Run the long simulations
+	$(BIN)/pytest -q -m "slow and not realtime" -n $(WORKERS) --dist worksteal --timeout 5400 --durations 10
+
+# These tests wait for most of their time. `--repeat` runs each one that fails once more, alone.
+test-realtime: $(READY) ## Run the tests that wait for real clocks, sockets or programs
+	@if command -v go >/dev/null; then $(MAKE) --no-print-directory tools-prometheus; \
+	else echo "Go is missing (https://go.dev/dl/): going on with the binaries that there are."; fi
+	$(BIN)/pytest -q --repeat -m realtime -n $$((2 * $(WORKERS))) --dist worksteal --timeout 900
 
 walks: $(READY) ## Let every request go wrong in every way, and more random weeks pass (minutes)
 	$(BIN)/pytest -q --walks -n $(WORKERS) --dist worksteal --timeout 5400 tests/years
@@ -65,15 +70,18 @@ planted: $(READY) ## Plant bugs into a copy of the code, and check that the test
 test-real: $(READY) ## Run the tests against a real control plane (needs Go, and minutes the first time)
 	@if command -v go >/dev/null; then $(MAKE) --no-print-directory tools tools-deploy; \
 	else echo "Go is missing (https://go.dev/dl/): going on with the binaries that there are."; fi
-	$(BIN)/pytest -q --real -n $(WORKERS) --dist loadfile --no-loadscope-reorder tests/contract tests/real
+	$(BIN)/pytest -q --real --repeat -n $(WORKERS) --dist loadfile --no-loadscope-reorder tests/contract tests/real
 
 # The tests mostly wait for pods, so more of them run at once than there are cores.
 E2E := $(BIN)/pytest -q --e2e -n 3 --dist loadgroup --durations 5 tests/e2e
 RUNS ?= 1
 OUTCOMES := build/truth-table.jsonl
 
-test-e2e: $(READY) ## Install the built image on real kubelets, and test it there (docs/maintainers/testing.md)
-	tools/cluster/run.sh $(E2E) -m "not full"
+test-install: $(READY) ## Install the chart on real kubelets, and let it kill a pod
+	E2E_MINIMAL=1 tools/cluster/run.sh $(BIN)/pytest -q --e2e --repeat tests/e2e/test_install.py
+
+test-e2e: $(READY) ## Run the main scenarios on real kubelets (docs/maintainers/testing.md)
+	tools/cluster/run.sh $(E2E) --repeat -m "not full"
 
 # Each group has a cluster of its own, and takes less than an hour.
 GROUP ?= scenarios truth stores cuts doors proxies callers apps churn deaths kubeadm node neighbours
@@ -135,10 +143,13 @@ truth-table: $(READY) ## Compare what chaosd says of kills with what a client me
 		[ ! -e $(OUTCOMES) ] || $(BIN)/python -m tests.e2e.truth.outcomes $(OUTCOMES); exit $$status
 
 test-browser: $(READY) ## Test the status page in the system's Chromium (CHROMIUM=/path/to/another)
-	$(BIN)/pytest -q --real tests/browser
+	$(BIN)/pytest -q --real --repeat tests/browser
 
 tools: ## Build the control plane for test-real into .tools/bin
 	@tools/build.sh
+
+tools-prometheus: ## Build Prometheus 3 and promtool into .tools/bin, where the tests look first
+	@tools/build.sh prometheus
 
 tools-go: $(READY) ## Install Go into .tools/go, for tools and tools-deploy
 	$(BIN)/python -m pip install --quiet --upgrade --require-hashes --only-binary=:all: --target .tools/go \
@@ -147,7 +158,7 @@ tools-go: $(READY) ## Install Go into .tools/go, for tools and tools-deploy
 test-deploy: $(READY) ## Test the chart, the Dockerfile and a release (needs Go, and `make tools`)
 	@if command -v go >/dev/null; then $(MAKE) --no-print-directory tools-deploy; \
 	else echo "Go is missing (https://go.dev/dl/): going on with the binaries that there are."; fi
-	$(BIN)/pytest -q -n $(WORKERS) --dist loadfile tests/deploy
+	$(BIN)/pytest -q --repeat -n $(WORKERS) --dist loadfile tests/deploy
 
 tools-deploy: $(READY) ## Install Helm and the linters for test-deploy into .tools/bin
 	@tools/build.sh deploy

@@ -19,7 +19,19 @@ jobs:
       fail-fast: false
       matrix:
         # All of `.ci/run --full`, which a test checks.
-        suite: [test, test-slow, walks, planted, site, test-deploy, test-real, test-browser, test-e2e, demo]
+        suite:
+          - test
+          - test-slow
+          - test-install
+          - test-realtime
+          - walks
+          - planted
+          - site
+          - test-deploy
+          - test-real
+          - test-browser
+          - test-e2e
+          - demo
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     permissions:

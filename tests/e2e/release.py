@@ -14,8 +14,10 @@ from tests.e2e.cluster import PATIENCE, Cluster
 from tests.e2e.logs import parse_events
 from tests.e2e.manifests import Json
 from tests.support.waiting import until
+from tests.tools.reference.blocks import read_blocks
 
-CHART = str(Path(__file__).parents[2] / "deploy" / "chart")
+_ROOT = Path(__file__).parents[2]
+CHART = str(_ROOT / "deploy" / "chart")
 SELECTOR = "app.kubernetes.io/name=chaosd,app.kubernetes.io/component!=undo"
 _NEED_HELPERS = ("crash", "freeze", "cut", "reboot", "kill")
 NEVER = {"cron": "0 0 29 2 *"}
@@ -37,7 +39,7 @@ class Release:
 
         One for nodes allows outages: many tests measure one, and a cluster has its own single pods.
         It also repeats a kill that failed, as a test does after a disturbance. So does one that
-        evicts or crashes any one pod.
+        evicts or crashes any one pod. A key that is None gets chaosd's default.
         """
         if action in ("drain", "reboot", "terminate"):
             keys["node"] = {"allowOutage": True, **keys.get("node", {})}
@@ -50,7 +52,8 @@ class Release:
             if action in ("evict", "crash") and not keys.keys() & {"take", "member"}:
                 keys.setdefault("spareFailed", False)
         policy = {"name": action, "target": target, "action": action, "select": select}
-        return {**policy, "schedule": NEVER, "cooldown": "0s", "deadline": "3m", **keys}
+        policy |= {"schedule": NEVER, "cooldown": "0s", "deadline": "3m", **keys}
+        return {key: value for key, value in policy.items() if value is not None}
 
     def live(self, *policies: Json, **keys: object) -> Json:
         """A configuration that kills at any time."""
@@ -65,6 +68,17 @@ class Release:
         if any(policy["action"] in _NEED_HELPERS for policy in policies):
             configuration["helper"] = {"namespace": self.helpers}
         return configuration | keys
+
+    def as_in_readme(self, **keys: object) -> Json:
+        """README.md's configuration, with these keys in its policy, and every guard's default.
+
+        Only the waits differ: it kills at any hour, and new pods too. It keeps to this test's shop.
+        """
+        blocks = read_blocks(_ROOT / "README.md")
+        configuration = yaml.safe_load(next(it.text for it in blocks if it.language == "yaml"))
+        (policy,) = configuration["policies"]
+        policy |= {"select": {"namespaces": [self.shop], "minAge": "0s"}, **keys}
+        return configuration | {"windows": {"allow": "always"}}
 
     def install(self, configuration: Json | None = None, *flags: str, chart: str = CHART) -> None:
         """Install the chart, and wait for a leader."""

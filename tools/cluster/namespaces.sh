@@ -18,7 +18,8 @@
 # With E2E_KUBEADM=1, the control plane is that of kubeadm.sh, on three more nodes.
 #
 # Kubernetes and CoreDNS come from conda-forge, and are kept in .tools/cluster. tools/build.sh builds etcd
-# and Helm into .tools/bin. Clusters with different DIRs share nothing else.
+# and Helm into .tools/bin. With E2E_MINIMAL=1, conda-forge's older Helm saves the minutes of that build.
+# Clusters with different DIRs share nothing else.
 #
 # Each "machine" (hub, node1...) is a set of namespaces that one process holds. No link leads to the
 # host's network, so nothing can get out or pull an image, and the host's routes and firewall stay as
@@ -35,7 +36,7 @@ HUB=$NET.1
 PAUSE=localhost/pause:1
 DEBIAN=(containerd runc containernetworking-plugins catatonit iproute2 iptables conntrack openssl)
 KUBERNETES=1.34.3  # older than that of tools/go.mod, because many users lag
-CONDA=(kubernetes-{server,node,client}"=$KUBERNETES" coredns=1.8.4)
+CONDA=(kubernetes-{server,node,client}"=$KUBERNETES" coredns=1.8.4 kubernetes-helm=4.2.0)
 
 die() { echo "namespaces.sh: $*" >&2; exit 1; }
 (($# >= 2)) || die "usage: namespaces.sh DIR install | up | down | load IMAGE.tar | exec COMMAND... | node N COMMAND..."
@@ -229,7 +230,7 @@ install() {
     echo "${CONDA[*]}" >"$PROGRAMS/.pins"
   ) 9>"$PROGRAMS.lock"
   build etcd
-  build deploy
+  [[ -n ${E2E_MINIMAL:-} ]] || build deploy
   [[ -z ${E2E_KUBEADM:-} ]] || kubeadm_install
   [[ -n ${E2E_VM:-} ]] || return 0
   vm_install
@@ -321,7 +322,8 @@ up() {
   for program in ip{,6}tables{,-save,-restore}; do  # small kernels lack what iptables-nft needs
     ln -s "$(command -v xtables-legacy-multi)" "$RUN/bin/$program"
   done
-  ln -s "$BUILT"/{etcd,etcdctl,helm} "$RUN/bin"
+  ln -s "$BUILT"/{etcd,etcdctl} "$RUN/bin"
+  [[ -n ${E2E_MINIMAL:-} ]] || ln -s "$BUILT/helm" "$RUN/bin"
   certificates
   pause_image
   [[ -z ${E2E_KUBEADM:-} ]] || kubeadm_prepare

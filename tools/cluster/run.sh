@@ -8,6 +8,7 @@
 #
 # E2E_EXTRA_IMAGES="truth stores" adds the images of tests/e2e/truth/image and so on.
 # With E2E_ARCHIVES=FOLDER it loads those archives, and builds nothing.
+# E2E_MINIMAL=1 builds only chaosd's image, and namespaces.sh takes conda-forge's Helm instead of building it.
 # E2E_AWS=1 builds chaosd's image with what `action: terminate` needs.
 # E2E_VM=1 makes the third node a virtual machine, which only namespaces.sh can do.
 # E2E_KUBEADM=1 gives that script's cluster three control plane nodes, as kubeadm sets them up.
@@ -43,6 +44,7 @@ export E2E_EXTRA_IMAGES=${E2E_EXTRA_IMAGES:-}
 # The releases, by commit, that the tests upgrade from. Empty saves building the image.
 last_release=$(sed -n 's/^LATEST = "\(.*\)"$/\1/p' tests/support/releases.py)
 export E2E_RELEASES=${E2E_RELEASES-${last_release:?is missing in tests/support/releases.py}}
+[[ -z ${E2E_MINIMAL:-} ]] || E2E_RELEASES=
 work=$(mktemp -d "${TMPDIR:-/tmp}/e2e-XXXXXX")
 archives=${E2E_ARCHIVES:-$work}
 cluster=(tools/cluster/"$E2E_CLUSTER".sh "$work")
@@ -79,7 +81,8 @@ step() {  # WHAT COMMAND...: prints the command's output only if it fails
 build_images() {
   local release name
   step "build $E2E_IMAGE" build . "$E2E_IMAGE" "$archives/chaosd.tar" \
-    ${E2E_AWS:+--build-arg REQUIREMENTS=requirements-aws.txt} &&
+    ${E2E_AWS:+--build-arg REQUIREMENTS=requirements-aws.txt} || return 1
+  [[ -n ${E2E_MINIMAL:-} ]] ||
     step "build $E2E_WORKLOAD_IMAGE" build tests/e2e/workloads "$E2E_WORKLOAD_IMAGE" "$archives/workloads.tar" ||
     return 1
   for release in $E2E_RELEASES; do
@@ -125,7 +128,7 @@ built=yes
 wait "$starting"
 [[ $built == yes ]]
 step "load $E2E_IMAGE" "${cluster[@]}" load "$archives/chaosd.tar"
-step "load $E2E_WORKLOAD_IMAGE" "${cluster[@]}" load "$archives/workloads.tar"
+[[ -n ${E2E_MINIMAL:-} ]] || step "load $E2E_WORKLOAD_IMAGE" "${cluster[@]}" load "$archives/workloads.tar"
 for name in $E2E_RELEASES $E2E_EXTRA_IMAGES; do
   step "load image $name" "${cluster[@]}" load "$archives/$name.tar"
 done

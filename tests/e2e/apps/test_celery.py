@@ -53,7 +53,7 @@ def evict_while_busy(chaosd: Release, workload: Workload) -> tuple[Json, int]:
 
 def test_a_worker_that_was_cut_off_is_spared_until_its_next_release(chaosd: Release) -> None:
     key = BY_SHELL.key(chaosd.shop)
-    chaosd.install(chaosd.live(chaosd.policy("evict", draw="evidence")))
+    chaosd.install(chaosd.live(chaosd.policy("evict", draw="evidence", spareFailed=None)))
     deploy(chaosd, QUEUE)
 
     verdict, unfinished = evict_while_busy(chaosd, BY_SHELL)
