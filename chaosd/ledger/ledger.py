@@ -418,6 +418,8 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Always empty: a stored value moves to ``chosen``."""
     node_pods: NodePods | None = None
     """What became of the pods of its node; None for other victims."""
+    concluded: tuple[_Time, int] | None = None
+    """The time of the verdict or revision whose conclusion was last logged, and in which term."""
 
     def __post_init__(self) -> None:
         """Reject malformed workload names here, because every reader parses them."""

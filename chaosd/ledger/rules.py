@@ -418,6 +418,14 @@ def note_shown(ledger: Ledger, intent_id: str, shown: Shown) -> Ledger:
     return put_intent(ledger, replace(intent, shown=intent.shown.updated(shown)))
 
 
+def claim_conclusion(ledger: Ledger, intent_id: str, at: datetime, term: int) -> Ledger:
+    """Record which leader logs the conclusion of the verdict or revision ``at``: the first."""
+    intent = ledger.find(intent_id)
+    if intent is None or (intent.concluded and intent.concluded[0] == at):
+        return ledger
+    return put_intent(ledger, replace(intent, concluded=(at, term)))
+
+
 def record_verdict(
     ledger: Ledger,
     intent_id: str,
@@ -713,4 +721,4 @@ def _compact(outcome: Intent) -> Intent:
     """Drop what only reporting needed. The single step of a pod kill repeats the intent."""
     if outcome.workload.count("/") < 2 or len(outcome.steps) > 1:
         return outcome
-    return replace(outcome, steps=(), uids={})
+    return replace(outcome, steps=(), uids={}, concluded=None)

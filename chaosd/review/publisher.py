@@ -12,10 +12,11 @@ from chaosd.evidence.wording.conclusion import has_conclusion
 from chaosd.history.kinds import kind_of_failure
 from chaosd.kill.context import Context
 from chaosd.kill.events import EventSender, build_step_events
-from chaosd.kill.log_events import IntentEvent
+from chaosd.kill.log_events import IntentEvent, Operation
 from chaosd.kill.measurement_plan import is_measured
 from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import REPORTED, Intent, Leader, Ledger, Result, Verdict
+from chaosd.ledger.rules import claim_conclusion
 from chaosd.ledger.witness_rules import hit_workloads
 from chaosd.review.events import (
     Stage,
@@ -30,6 +31,7 @@ from chaosd.review.events import (
 type _Key = Stage | Verdict
 _REPEATED_STAGES = (Stage.LOSS, Stage.REVISION)
 """Each workload on a node can bring these about, at a time of its own."""
+_CONCLUSIONS = (Stage.CONCLUSION, Stage.REVISION)
 _CLEAR_VERDICTS = (Verdict.RECOVERED, Verdict.NOT_RECOVERED)
 
 
@@ -82,13 +84,29 @@ class EventPublisher:
                 continue
             done = self._done.setdefault(intent.id, _Done())
             key = (stage, at if stage in _REPEATED_STAGES else None)
-            is_own_term = term.since <= at and (successor is None or at < successor.since)
-            if is_own_term and key not in done.counted:
+            if stage in _CONCLUSIONS:
+                # It waits for measurements, so its time doesn't tell in whose term it became known.
+                is_own = _is_counted(intent) and self._claim_conclusion(intent, at, term)
+            else:
+                is_own = term.since <= at and (successor is None or at < successor.since)
+            if is_own and key not in done.counted:
                 done.counted.add(key)  # first, so that an error can't make it count twice
                 self._count(intent, stage)
             is_due = key not in done.published and self._context.leading
             if is_due and self._publish(intent, stage, now):
                 done.published.add(key)
+
+    def _claim_conclusion(self, intent: Intent, at: datetime, term: Leader) -> bool:
+        """Whether this process is the one to count a conclusion. The ledger decides that."""
+        context = self._context
+        is_claimed = intent.concluded is not None and intent.concluded[0] == at
+        if context.leading and not is_claimed:
+            ledger = context.try_change(
+                Operation("conclude intent", intent.id),
+                lambda ledger: claim_conclusion(ledger, intent.id, at, term.term),
+            )
+            intent = (ledger and ledger.find(intent.id)) or intent
+        return intent.concluded == (at, term.term)
 
     def _list_stages(self, intent: Intent, now: datetime) -> Iterator[tuple[_Key, datetime | None]]:
         """Yield the stages of an intent, each with the time at which it became known, if it has."""
@@ -116,7 +134,7 @@ class EventPublisher:
         elif stage is Stage.LOSS:
             lost = {name: witnessed.lost for name, witnessed in find_losses(intent).items()}
             report.stepped(intent, IntentEvent.DATA_LOST, writes=lost)
-        elif stage in (Stage.CONCLUSION, Stage.REVISION) and _is_counted(intent):
+        elif stage in _CONCLUSIONS:
             codes = CODES[result_of_intent(intent)]
             report.stepped(
                 intent,
@@ -136,7 +154,7 @@ class EventPublisher:
             # Each step's Event was created with the step, unless a crash or an error prevented it.
             events = [*build_step_events(intent), *build_events(intent, verdict=False)]
             return self._sender.send(intent, events)
-        if stage in (Stage.CONCLUSION, Stage.REVISION):
+        if stage in _CONCLUSIONS:
             return self._sender.send(intent, build_conclusion_events(intent, now))
         if stage is Stage.LOSS:
             return self._sender.send(intent, build_loss_events(intent, now))

@@ -52,6 +52,24 @@ def test_a_freeze_is_concluded_once_when_it_has_been_measured(
     assert sum(" concluded " in line for line in process.tape.lines) == 1
 
 
+@pytest.mark.parametrize("is_measured", [True, False])
+@pytest.mark.parametrize("seconds", [0, 10, 120], ids=["before", "soon after", "long after"])
+@pytest.mark.parametrize("end", ["stop", "die"])
+def test_one_of_two_leaders_logs_the_conclusion(end: str, seconds: int, is_measured: bool) -> None:
+    """The leader changes after the verdict, around the last measurement or the end of the wait."""
+    scene, process = frozen_scene()
+    scene.run(55)
+    check = ServiceCheck(Served.YES, "web", Method.PATH, 400, 0, 0)
+    shown = Shown(checks={on.WEB: check}, freeze=FrozenPod(40, 30, 38, stayed=True))
+    if is_measured:
+        process.context.showed(only(scene).id, shown)
+    scene.run(seconds)
+    getattr(process, end)()
+    successor = scene.process("next").start()
+    scene.run(200)
+    assert sum(" concluded " in line for line in (*process.tape.lines, *successor.tape.lines)) == 1
+
+
 def test_a_series_names_the_pod_until_its_thaw_is_proven() -> None:
     scene, process = frozen_scene()
     metrics = Metrics("test")
