@@ -3,7 +3,7 @@
 #   kube-monkey (config.toml)                  here
 #   dry_run = true                             dryRun
 #   time_zone = "America/New_York"             timezone
-#   start_hour = 10, end_hour = 16             windows.allow
+#   run_days, start_hour = 10, end_hour = 16   windows.allow
 #   run_hour = 8                               not needed: attempts are scheduled continuously
 #   graceperiod_sec = 5                        policies[].gracePeriodSeconds
 #   whitelisted_namespaces = ["shop"]          policies[].select.namespaces
@@ -18,7 +18,7 @@
 dryRun: true                    # kube-monkey's default too; false once `chaosd explain` looks right
 timezone: America/New_York      # the time zone of all times below
 
-optIn:                          # reuse kube-monkey's opt-in label
+optIn:                          # reuse kube-monkey's opt-in label; on pods it doesn't count
   label: kube-monkey/enabled
   value: enabled
 
@@ -40,7 +40,7 @@ policies:
       # kube-monkey counts working days: mtbf "5" is one week. chaosd counts calendar time, so use
       # 7/5 of the smallest mtbf. Each workload's own mtbf can only make kills less frequent.
       meanTimeBetweenKills: 7d
-      minGap: 1d                # never twice within a day, which is also kube-monkey's rule
+      minGap: 1d                # never twice within a day, as with an mtbf of a day or more
     select:
       namespaces: [shop, search]    # whitelisted_namespaces
       kinds: [Deployment, StatefulSet, DaemonSet]   # the kinds that kube-monkey knows

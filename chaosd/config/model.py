@@ -9,6 +9,7 @@ it is a dry run if either level says so, and its `hold` is zero unless its actio
 """
 
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import StrEnum
@@ -761,6 +762,11 @@ class OptIn(Keys):
     def labels(self) -> tuple[str, ...]:
         """The labels that may hold a veto, each once."""
         return tuple(dict.fromkeys((self.label, ENABLED)))
+
+    def is_on_pod(self, labels: Mapping[str, str]) -> bool:
+        """Whether these labels of a pod, or of a pod template, opt it in."""
+        # kube-monkey reads it only on workloads. Teams that left it still have it on templates.
+        return labels.get(self.label) == self.value and self.label != "kube-monkey/enabled"
 
     @property
     def needs_label(self) -> bool:

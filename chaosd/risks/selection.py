@@ -118,8 +118,9 @@ class Selection:
         """Whether it, its pod template or its namespace has the label."""
         opt_in = self._configuration.opt_in
         namespace = self._namespaces.get(workload.namespace)
-        places = (workload.labels, _pod_labels(workload), namespace.labels if namespace else {})
-        return any(labels.get(opt_in.label) == opt_in.value for labels in places)
+        places = (workload.labels, namespace.labels if namespace else {})
+        has_label = any(labels.get(opt_in.label) == opt_in.value for labels in places)
+        return has_label or opt_in.is_on_pod(_pod_labels(workload))
 
     def _obstacles(self, rules: Filter, workload: Workload, namespace: Object) -> Iterator[Spared]:
         policy = rules.policy

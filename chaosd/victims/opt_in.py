@@ -242,9 +242,11 @@ def opt_in_reasons(
     label = opt_in.label
     value = opt_in.value
     namespace_value = namespace.labels.get(label) if namespace else None
-    has_label = value in (workload.labels.get(label), pod.labels.get(label), namespace_value)
-    if not has_label and opt_in.needs_label:
+    has_label = value in (workload.labels.get(label), namespace_value)
+    if not (has_label or opt_in.is_on_pod(pod.labels)) and opt_in.needs_label:
         detail = f"no {label}={value} on workload, pods or namespace"
+        if pod.labels.get(label) == value:
+            detail = f"{label} doesn't count on pods or their template: set it on the workload"
         reasons += (Reason(Code.NOT_OPTED_IN, detail),)
     return reasons
 

@@ -30,7 +30,10 @@ from chaosd.victims.target import Candidate
 MTBF_LABEL = "kube-monkey/mtbf"
 """The mean time between kills in working days. It counts unless the annotation is set."""
 _WORKING_DAY = timedelta(weeks=1) / 5
-_MAX_MTBF = 9999
+_MTBF = re.compile("([0-9]{1,18})([dhm]?)")
+_MTBF_UNITS_PER_DAY = {"": 1, "d": 1, "h": 24, "m": 24 * 60}
+"""kube-monkey kills 24 h / mtbf times on each working day, however short its window is."""
+_MAX_MTBF_DAYS = 9999
 MAX_GAP = timedelta(days=366)
 """A schedule is planned from the longest gap of its workloads ago."""
 
@@ -133,8 +136,9 @@ def _requested_rate(schedule: MeanTime, annotations: Texts) -> MeanTime | Reason
 
 def _apply_mtbf(rate: MeanTime, text: str) -> MeanTime | Reason:
     """Lower a rate to that of kube-monkey's label. kube-monkey also skips invalid ones."""
-    days = int(text) if re.fullmatch("[0-9]{1,9}", text) else 0
-    if not 1 <= days <= _MAX_MTBF:
-        why = f"is not a number of working days from 1 to {_MAX_MTBF}"
+    match = _MTBF.fullmatch(text)
+    days = int(match[1]) / _MTBF_UNITS_PER_DAY[match[2]] if match else 0
+    if not 0 < days <= _MAX_MTBF_DAYS:
+        why = f"is not a time from 1m to {_MAX_MTBF_DAYS}d, such as 3, 3d, 12h or 30m"
         return Reason(Code.BAD_ANNOTATION, f"the label {MTBF_LABEL}={clipped(text)} {why}")
     return MeanTime(max(rate.mean, days * _WORKING_DAY), rate.min_gap)

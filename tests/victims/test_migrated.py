@@ -4,9 +4,10 @@ from datetime import timedelta
 
 import pytest
 
-from chaosd.config.model import Select
+from chaosd.config.model import OptIn, Select
 from chaosd.k8s.owner_keys import MEAN_TIME
 from chaosd.reasons import Code
+from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.objects import owner_reference
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.opt_in import UNMARKED
@@ -15,6 +16,7 @@ from chaosd.victims.rate import MTBF_LABEL, rate_of
 from chaosd.victims.workloads import candidate_of
 from tests.support import scenarios
 from tests.support.lab import Lab
+from tests.support.scenes.scene import Scene, configured
 from tests.victims.scopes import scope
 from tests.victims.subjects import codes, sift, workload
 
@@ -23,7 +25,16 @@ WEEKLY = MeanTime(timedelta(days=7), timedelta(days=1))
 
 @pytest.mark.parametrize(
     ("mtbf", "annotations", "days"),
-    [("30", {}, 42), ("5", {}, 7), ("1", {}, 7), ("30", {MEAN_TIME: "10d"}, 10)],
+    [
+        ("30", {}, 42),
+        ("5", {}, 7),
+        ("1", {}, 7),
+        ("30", {MEAN_TIME: "10d"}, 10),
+        ("30d", {}, 42),
+        ("240h", {}, 14),
+        ("14400m", {}, 14),
+        ("1m", {}, 7),
+    ],
 )
 def test_mtbf_lowers_the_rate(mtbf: str, annotations: dict[str, str], days: int) -> None:
     """It counts working days. The policy's rate is the highest, and chaosd's annotation wins."""
@@ -33,11 +44,28 @@ def test_mtbf_lowers_the_rate(mtbf: str, annotations: dict[str, str], days: int)
     assert rate.mean == timedelta(days=days)
 
 
-@pytest.mark.parametrize("mtbf", ["", "0", "2d", "1.5", "9" * 63])
+@pytest.mark.parametrize(
+    "mtbf", ["", "0", "0h", "d", "2w", "2D", "30s", "1d2h", "10000d", "1.5", "9" * 63]
+)
 def test_an_invalid_mtbf_spares_the_workload_where_it_would_count(mtbf: str) -> None:
     web = workload(labels={MTBF_LABEL: mtbf, "chaosd.io/enabled": "true"})
     assert codes(sift(schedule=WEEKLY).reasons(web, UNMARKED)) == [Code.BAD_ANNOTATION]
     assert sift().reasons(web, UNMARKED) == ()
+
+
+@pytest.mark.parametrize("is_on_workload", [True, False])
+@pytest.mark.parametrize("label", ["kube-monkey/enabled", "example.com/chaos"])
+def test_kube_monkeys_label_on_a_template_opts_nothing_in(label: str, is_on_workload: bool) -> None:
+    """A team leaves kube-monkey by removing the workload's label, which needs no rollout."""
+    labels = {label: "enabled"}
+
+    def fill(cluster: Cluster) -> None:
+        own = labels if is_on_workload else {}
+        scenarios.deployment(cluster, "shop", "web", 2, labels=own, pod_labels=labels)
+
+    scene = Scene(configured(opt_in=OptIn(label, "enabled")), fill)
+    scene.leader().attempt()
+    assert bool(scene.victims()) is (is_on_workload or label != "kube-monkey/enabled")
 
 
 def test_the_kind_that_replaces_deployment_config_selects_its_pods() -> None:
