@@ -209,9 +209,10 @@ class EtcdTarget(Target):
         self._clusters.learn(scope.configuration)
         is_on_node = cluster.pods is None and step.action in _HELPER_ACTIONS
         health = self._clusters.read_health(cluster, scope.now, nodes=is_on_node)
-        node = self._reads.node(victim.node) if is_on_node else None
+        node = self._reads.node(victim.node) if victim.node else None
+        host = node if is_on_node else None
         member = next(
-            (member for member in health.members if self._is_victim(cluster, member, victim, node)),
+            (member for member in health.members if self._is_victim(cluster, member, victim, host)),
             None,
         )
         if member is None:
@@ -219,7 +220,10 @@ class EtcdTarget(Target):
             return Examined((health.reason(Code.ETCD_ROLE, detail),))
         reasons = (*health.against, *role_reasons(role_of(scope.policy), health, member))
         reasons += _node_vetoes(scope, node) if node else ()
-        if victim.kind not in (MEMBER, NODE):
+        if victim.kind == MEMBER:
+            for pod in self._pods_of(cluster, member, node):
+                reasons += read_consent_reasons(self._reads, scope, pod)
+        elif victim.kind != NODE:
             reasons += recheck_pod(self._reads, scope, intent, step, is_member=True)
         if step.action is StepAction.EVICT and not reasons:
             reasons = recheck_budgets(self._reads, scope, intent, step)

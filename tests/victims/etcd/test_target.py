@@ -13,7 +13,7 @@ from chaosd.victims.target import Examined
 from tests.support import scenarios
 from tests.support.etcd import FakeMember
 from tests.support.sandbox import Rule
-from tests.victims.etcd.asked import KEY, MAIN, MOVE, examined, expanded, reserved, veto
+from tests.victims.etcd.asked import KEY, MAIN, MOVE, examined, expanded, moving, reserved, veto
 from tests.victims.etcd.lab import HELPER, EtcdLab, pods_lab, stacked_lab
 from tests.victims.scopes import codes, found
 
@@ -150,6 +150,19 @@ def test_reasons_against_a_members_pod(ill: Callable[[EtcdLab], None], expected:
     lab = pods_lab()
     ill(lab)
     assert expected in codes(examined(lab).reasons)
+
+
+@pytest.mark.parametrize("is_move", [False, True])
+@pytest.mark.parametrize("plural", ["nodes", "statefulsets.apps", "namespaces"])
+def test_the_last_check_sees_each_veto(plural: str, is_move: bool) -> None:
+    lab = pods_lab()
+    intent, step = moving(lab) if is_move else reserved(lab, examined(lab))
+    scope = lab.scope(**MOVE) if is_move else lab.scope()
+    assert lab.target.recheck(scope, intent, step).reasons == ()
+    places = {"nodes": ("", step.victim.node), "namespaces": ("", "data")}
+    with lab.cluster.edit(plural, *places.get(plural, ("data", "etcd"))) as item:
+        item["metadata"].setdefault("labels", {})["chaosd.io/enabled"] = "false"
+    assert codes(lab.target.recheck(scope, intent, step).reasons) == {"vetoed"}
 
 
 def test_a_static_pod_is_crashed() -> None:
