@@ -25,7 +25,9 @@ from chaosd.sandbox.objects import (
     Json,
     Key,
     Resource,
+    annotations_of,
     controller_of,
+    field,
     for_status,
     is_active,
     is_deleting,
@@ -53,6 +55,7 @@ HASH_LABEL = "pod-template-hash"
 REVISION_LABEL = "controller-revision-hash"
 """On a pod: the template that it was made from."""
 _REVISION_NUMBER = "deployment.kubernetes.io/revision"
+_TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 WORKLOADS = (REPLICA_SETS, STATEFUL_SETS, DAEMON_SETS, JOBS, DEPLOYMENTS)
 ORDER = ("pods", "nodes", *WORKLOADS, PDBS, SERVICES)
 """Kinds are worked on in this order, so that a budget is computed once for many pods."""
@@ -250,6 +253,10 @@ def _write_status(cluster: Cluster, kind: str, workload: Json, revision: str, co
         "updateRevision": revision,
         "observedGeneration": meta["generation"],
     }
+    if kind == DAEMON_SETS:
+        is_new = field(workload, "status.updateRevision") != revision
+        number = _next_number(workload, _TEMPLATE_GENERATION, is_new=is_new)
+        workload = _annotated(workload, {_TEMPLATE_GENERATION: number})
     cluster.put(kind, {**workload, "status": status})
 
 
@@ -274,8 +281,10 @@ def reconcile_deployment(cluster: Cluster, deployment: Json) -> None:
     template["metadata"]["labels"] |= label
     selector.setdefault("matchLabels", {}).update(label)
     wanted = {"replicas": spec["replicas"], "selector": selector, "template": template}
-    number = {_REVISION_NUMBER: _revision_number(replica_sets, template)}
+    number = {_REVISION_NUMBER: "1"}
     if replica_sets:
+        is_new = template_hash(replica_sets[0]["spec"]["template"]) != template_hash(template)
+        number[_REVISION_NUMBER] = _next_number(replica_sets[0], _REVISION_NUMBER, is_new=is_new)
         replica_set = cluster.put(
             REPLICA_SETS, _annotated({**replica_sets[0], "spec": wanted}, number)
         )
@@ -299,20 +308,15 @@ def reconcile_deployment(cluster: Cluster, deployment: Json) -> None:
     cluster.put(DEPLOYMENTS, _annotated(copy, number))
 
 
-def _revision_number(replica_sets: list[Json], template: Json) -> str:
-    """The number of a Deployment's template. Each change takes the next one, even a rollback."""
-    if not replica_sets:
-        return "1"
-    newest = replica_sets[0]
-    text = (newest["metadata"].get("annotations") or {}).get(_REVISION_NUMBER, "")
-    number = int(text) if re.fullmatch(r"[0-9]{1,18}", text) else 1
-    return str(number + (template_hash(newest["spec"]["template"]) != template_hash(template)))
+def _next_number(item: Json, annotation: str, *, is_new: bool) -> str:
+    """The number of a template. Each change takes the next one, even a rollback."""
+    text = annotations_of(item).get(annotation, "")
+    return str(int(text) + is_new) if re.fullmatch(r"[0-9]{1,18}", text) else "1"
 
 
 def _annotated(item: Json, annotations: dict[str, str]) -> Json:
-    meta = item["metadata"]
-    merged = {**(meta.get("annotations") or {}), **annotations}
-    return {**item, "metadata": {**meta, "annotations": merged}}
+    merged = {**annotations_of(item), **annotations}
+    return {**item, "metadata": {**item["metadata"], "annotations": merged}}
 
 
 def template_hash(template: Json) -> str:

@@ -221,7 +221,8 @@ def complete(kind: str, item: Json) -> None:
     if kind == "jobs.batch" and "selector" not in spec:
         job_label = {"batch.kubernetes.io/controller-uid": meta["uid"]}
         spec["selector"] = {"matchLabels": job_label}
-        labels |= job_label
+        labels |= job_label | {"controller-uid": meta["uid"]}
+        labels |= dict.fromkeys(("batch.kubernetes.io/job-name", "job-name"), meta["name"])
 
 
 def _complete_service(spec: Json) -> None:

@@ -118,7 +118,10 @@ def _replace(cluster: Cluster, target: Target, item: Json) -> Json:
         item = {**existing, "metadata": meta, "status": item.get("status", {})}
     elif "status" in existing:
         item["status"] = existing["status"]
-    if item.get("spec") != existing.get("spec"):
+    # A Deployment's controller copies its annotations to the ReplicaSet, so they count too.
+    is_annotated = (meta.get("annotations") or {}) != (old.get("annotations") or {})
+    counts_annotations = resource.id == "deployments.apps" and not target.subresource
+    if item.get("spec") != existing.get("spec") or (is_annotated and counts_annotations):
         meta["generation"] = old.get("generation", 0) + 1
     if resource.id == "services":
         _keep_cluster_ip(resource, item, existing)

@@ -1,6 +1,6 @@
 """What the controllers of workloads write: on their pods, in their status, and about releases."""
 
-from tests.contract.manifests import Json, deployment, stateful_set
+from tests.contract.manifests import Json, daemon_set, deployment, job, stateful_set
 from tests.contract.site import Place
 from tests.support.waiting import until
 
@@ -65,3 +65,31 @@ def test_a_copied_deployment_starts_at_the_first_number(place: Place) -> None:
     manifest = deployment("web")
     manifest["metadata"]["annotations"] = {REVISION: "7"}
     assert place.workload("deployments", manifest)["metadata"]["annotations"][REVISION] == "1"
+
+
+def test_the_templates_of_a_daemon_set_are_numbered_too(place: Place) -> None:
+    place.make("daemonsets", daemon_set("web"))
+    numbers = []
+    for change in ({}, image(2), {"spec": {"minReadySeconds": 1}}, image(1)):
+        place.patch("daemonsets", "web", change)
+        annotations = observed(place, "daemonsets")["metadata"]["annotations"]
+        numbers.append(annotations["deprecated.daemonset.template.generation"])
+    assert numbers == ["1", "2", "2", "3"]
+    place.admin.ok("DELETE", place.path("daemonsets", "web"))  # it has a pod on each node
+
+
+def test_an_annotation_raises_the_generation_only_of_a_deployment(place: Place) -> None:
+    place.workload("deployments", deployment("web", 1))
+    place.workload("statefulsets", stateful_set("db", 1))
+    label, note = ({"metadata": {key: {"team": "a"}}} for key in ("labels", "annotations"))
+    assert place.patch("deployments", "web", label)["metadata"]["generation"] == 1
+    assert place.patch("deployments", "web", note)["metadata"]["generation"] == 2
+    assert place.patch("statefulsets", "db", note)["metadata"]["generation"] == 1
+    assert observed(place, "deployments")["metadata"]["annotations"][REVISION] == "1"
+
+
+def test_the_pods_of_a_job_have_its_name_and_uid(place: Place) -> None:
+    uid = place.make("jobs", job("web"))["metadata"]["uid"]
+    labels = until(place.pods)[0]["metadata"]["labels"]
+    for prefix in ("", "batch.kubernetes.io/"):
+        assert (labels[f"{prefix}job-name"], labels[f"{prefix}controller-uid"]) == ("web", uid)
