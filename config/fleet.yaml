@@ -30,7 +30,7 @@ helper:
 policies:
   - name: evict             # 16 a day are 320 in four weeks
     target: pod
-    action: evict           # one pod shuts down gracefully, as in every deploy
+    action: evict           # one pod shuts down gracefully, as in a node upgrade
     schedule: {cron: "0,30 9-16 * * MON-FRI"}  # twice an hour
     draw: evidence          # possible fixes, then untested workloads, then the oldest tests
     # For other kinds, list them in each policy, and in the chart's rbac.customResources:

@@ -27,7 +27,7 @@ helper:
   image: registry.example.com/chaosd@sha256:0000000000000000000000000000000000000000000000000000000000000000
 
 policies:
-  # Step 1: one pod shuts down gracefully, as in every rollout and node upgrade.
+  # Step 1: one pod shuts down gracefully, as in a node upgrade.
   - name: evict
     target: pod
     action: evict

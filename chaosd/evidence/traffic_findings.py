@@ -81,9 +81,7 @@ def _choose_eviction_fix(failing: tuple[int, int] | None, moments: Moments) -> s
     """Choose a fix by when the errors came: ``failing``, in seconds since the eviction."""
     if failing is None:
         return words.FIX_EITHER
-    began, ended = failing
-    is_after_old_pod = moments.ended is not None and began >= moments.ended
-    is_before_new_pod = moments.successor is not None and ended <= moments.successor
+    is_after_old_pod, is_before_new_pod = _place(failing, moments)
     # Neither pod was serving, so the errors came from the remaining ones.
     if is_after_old_pod and is_before_new_pod:
         return words.FIX_CAPACITY
@@ -93,6 +91,21 @@ def _choose_eviction_fix(failing: tuple[int, int] | None, moments: Moments) -> s
         return words.FIX_STOP
     # Scrapes are often too far apart to tell which pod failed.
     return words.FIX_EITHER
+
+
+def _place(failing: tuple[int, int], moments: Moments) -> tuple[bool, bool]:
+    """Say whether errors came after the old pod had ended, and before the new one was Ready."""
+    began, ended = failing
+    is_after_old_pod = moments.ended is not None and began >= moments.ended
+    return is_after_old_pod, moments.successor is not None and ended <= moments.successor
+
+
+def has_errors_between_pods(shown: Shown, workload: str) -> bool:
+    """Whether real requests failed only after the old pod had ended, and before the new one."""
+    counted = shown.traffic.get(workload)
+    reading = judge_traffic(counted) if counted and has_harm(counted) else None
+    failing = reading.counts.failing if reading else None
+    return failing is not None and all(_place(failing, shown.moments.get(workload, Moments())))
 
 
 def find_real_errors(shown: Shown, workload: str) -> RealErrors | None:

@@ -84,6 +84,9 @@ class WeaknessFacts(Struct, frozen=True, kw_only=True):
     """The page in docs/ that says more."""
     retest: Retest
     explains: Explains = Explains.NOTHING
+    is_in_rollouts: bool = False
+    """Whether a rollout has this too, because it is about how one pod stops or starts. By default,
+    an eviction that failed is repeated only if all its weaknesses are such."""
     fix_place: FixPlace = FixPlace.SETUP
     onset: Onset | None = None
     """None unless somebody else's rollout or scale-down could cause the weakness."""
@@ -134,6 +137,7 @@ DROPS_CONNECTIONS = _add(
         " routing could catch up.",
         page="fixes.md#add-a-prestop-sleep",
         retest=Retest.RULES_IT_OUT,
+        is_in_rollouts=True,
         explains=Explains.FAILURES_AT_STOP,
     )
 )
@@ -146,6 +150,7 @@ STOPS_BEFORE_PROXY = _add(
         meaning="The application stopped, and the proxy in its pod went on answering with errors.",
         page="fixes.md#behind-a-proxy",
         retest=Retest.RULES_IT_OUT,
+        is_in_rollouts=True,
         explains=Explains.FAILURES_AT_STOP,
     )
 )
@@ -172,6 +177,7 @@ FAILS_KEPT_CONNECTIONS = _add(
         " `chaosd.io/check-path` on it with 5xx for a second or more.",
         page="fixes.md#how-to-stop-gracefully",
         retest=Retest.PASSES,
+        is_in_rollouts=True,
         fix_place=FixPlace.RELEASE,
     )
 )
@@ -184,6 +190,7 @@ CUTS_REQUESTS = _add(
         meaning="A request in flight lost its connection or got a 5xx.",
         page="fixes.md#how-to-stop-gracefully",
         retest=Retest.RULES_IT_OUT,
+        is_in_rollouts=True,
         fix_place=FixPlace.RELEASE,
         hidden_cost="the pod cut off a slow request that chaosd sent separately",
     )
@@ -197,6 +204,7 @@ CLOSES_WITHOUT_GOAWAY = _add(
         meaning="The pod closed a gRPC connection without GOAWAY.",
         page="fixes.md#grpc-servers",
         retest=Retest.RULES_IT_OUT,
+        is_in_rollouts=True,
         fix_place=FixPlace.RELEASE,
         hidden_cost="the pod closed chaosd's gRPC connection without warning",
     )
@@ -211,6 +219,7 @@ READY_TOO_EARLY = _add(
         " returned its proxy's errors for a second or more, or let a request for that path hang.",
         page="fixes.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
+        is_in_rollouts=True,
         fix_place=FixPlace.RELEASE,
         explains=Explains.FAILURES,
         onset=Onset.NEW_POD_READY,
@@ -227,6 +236,7 @@ IGNORES_SIGTERM = _add(
         is_about_exit=True,
         page="fixes.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
+        is_in_rollouts=True,
         fix_place=FixPlace.RELEASE,
     )
 )
@@ -241,6 +251,7 @@ PRE_STOP_USES_GRACE_PERIOD = _add(
         is_about_exit=True,
         page="fixes.md#other-fixes",
         retest=Retest.RULES_IT_OUT,
+        is_in_rollouts=True,
         ruled_out_with=IGNORES_SIGTERM,
     )
 )
@@ -319,6 +330,7 @@ BALANCER_LAGS = _add(
         meaning="The load balancer still sent requests to a pod that had stopped.",
         page="fixes.md#a-load-balancer-uses-stopped-pods",
         retest=Retest.RULES_IT_OUT,
+        is_in_rollouts=True,
         explains=Explains.FAILURES,
         is_at_front_door=True,
         fits_whole_chart=False,
@@ -335,6 +347,7 @@ BALANCER_OUTLASTS_SLEEP = _add(
         " as before.",
         page="fixes.md#a-load-balancer-uses-stopped-pods",
         retest=Retest.RULES_IT_OUT,
+        is_in_rollouts=True,
         explains=Explains.FAILURES,
         ruled_out_with=BALANCER_LAGS,
         is_at_front_door=True,
@@ -443,6 +456,7 @@ LISTS_UNREADY_PODS = _add(
         meaning="Test requests failed at a Service with `publishNotReadyAddresses`.",
         page="fixes.md#service-settings",
         retest=Retest.PASSES,
+        is_in_rollouts=True,
         explains=Explains.FAILURES,
         fix_place=FixPlace.AROUND,
     )
@@ -456,6 +470,7 @@ FAILS = _add(
         meaning="After an eviction, your gateway or mesh counted clearly more errors than before.",
         page="fixes.md#errors-in-real-traffic",
         retest=Retest.RULES_IT_OUT,
+        is_in_rollouts=True,
         explains=Explains.FAILURES,
         fix_place=FixPlace.RELEASE,
         onset=Onset.UNTIMED,

@@ -181,7 +181,7 @@ def _resolve_policy(policy: Policy, configuration: Configuration, written: Json)
     kind = kind_of(policy.target)
     if kind.deadline and "deadline" not in written:
         policy = replace(policy, deadline=kind.deadline)
-    policy = _with_failure_defaults(policy, written)
+    policy = _with_hold_default(with_spare_default(policy), written)
     if policy.node.partial:
         policy = _with_partial_drain_defaults(policy, written)
     hold = policy.hold
@@ -205,19 +205,22 @@ def _resolve_policy(policy: Policy, configuration: Configuration, written: Json)
     )
 
 
-def _with_failure_defaults(policy: Policy, written: Json) -> Policy:
-    """Apply the defaults of ``spareFailed``, and of the ``hold`` of a freeze or a cut."""
-    facts = facts_of(policy.action)
-    is_for_pods = policy.target is TargetKind.POD
-    hold = facts.hold if is_for_pods else None
+def with_spare_default(policy: Policy) -> Policy:
+    """Apply the default of ``spareFailed``. Only the plain eviction of one pod keeps None.
+
+    That one repeats a failure which a rollout has too. Any other action repeats none.
+    """
+    evicts_pods = policy.target is TargetKind.POD and facts_of(policy.action).removes_pod
     is_harsher = policy.take or policy.has_role or policy.grace_period_seconds is not None
-    # Only what each rollout does anyway keeps None, and so is repeated after a recovery.
-    is_like_rollout = is_for_pods and facts.removes_pod and not is_harsher
-    if policy.spare_failed is None and not is_like_rollout:
-        policy = replace(policy, spare_failed=True)
-    if hold and "hold" not in written:
-        policy = replace(policy, hold=hold)
+    if policy.spare_failed is None and (is_harsher or not evicts_pods):
+        return replace(policy, spare_failed=True)
     return policy
+
+
+def _with_hold_default(policy: Policy, written: Json) -> Policy:
+    """Apply the default of the ``hold`` of a freeze or a cut."""
+    hold = facts_of(policy.action).hold if policy.target is TargetKind.POD else None
+    return replace(policy, hold=hold) if hold and "hold" not in written else policy
 
 
 def _with_partial_drain_defaults(policy: Policy, written: Json) -> Policy:

@@ -60,8 +60,7 @@ class Sparing(Struct, frozen=True):
             if (heeded := [failure for failure in found if _is_heeded(policy, failure)])
         }
         callers = known.stuck_callers if facts_of(policy.action).hangs else CallerRetests()
-        heeds_exits = evicts(policy) and (policy.spare_failed or policy.draw == "evidence")
-        exits = known.unclean_exits if heeds_exits else {}
+        exits = known.unclean_exits if evicts(policy) and policy.spare_failed is not False else {}
         if policy.target is TargetKind.NODE:  # a drain reads no exit code, so it is no retest
             exits = {name: replace(each, fix_place=FixPlace.SETUP) for name, each in exits.items()}
         return cls(failures, callers, exits, known.falls)
@@ -128,8 +127,7 @@ class Sparing(Struct, frozen=True):
 def _is_heeded(policy: Policy, failure: Failure) -> bool:
     if policy.spare_failed or failure.has_hung_caller:
         return True
-    # None: an ordinary eviction, which each rollout repeats.
-    return policy.spare_failed is None and not failure.has_recovered
+    return policy.spare_failed is None and not failure.is_in_rollouts
 
 
 def _read_release(pod_target: Target, scope: Scope, caller: str) -> str | None:
@@ -174,7 +172,9 @@ def spare_reasons(
     A workload is read unless its ``revision`` is given. Raises CallFailed.
     """
     return tuple(
-        Reason(Code.NOT_SURVIVED, _explain(name, failure))
+        Reason(
+            Code.DATA_LOST if failure.has_lost_data else Code.NOT_SURVIVED, _explain(name, failure)
+        )
         for name in dict.fromkeys(workloads)
         for failure in _repeated_by(scope.policy, failures, name)
         if not failure.may_be_fixed_in(
@@ -194,8 +194,12 @@ def _advise(workload: str, failure: Failure) -> str:
         return f"Once a node has room for it, run {command}"
     if failure.fix_place is FixPlace.RELEASE and failure.is_retested:
         return f"The retest of a new release has confirmed no fix. For another, run {command}"
-    would_see_fix = failure.revision.setup and failure.fix_place is not FixPlace.AROUND
-    return f"Fix it, {'or' if would_see_fix else 'then'} run {command}"
+    if failure.has_lost_data or not failure.revision.setup or failure.fix_place is FixPlace.AROUND:
+        return f"Fix it, then run {command}"
+    if failure.awaits_release:
+        return f"Fix it, or run {command}"
+    # An outage's fix is often a third replica or a new image, and neither is a new setup.
+    return f"Fix it. Unless that changes its probes, hooks or resources, also run {command}"
 
 
 def _repeated_by(policy: Policy, failures: Failures, workload: str) -> Iterator[Failure]:

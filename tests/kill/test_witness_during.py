@@ -9,6 +9,7 @@ from chaosd.config.take import Take
 from chaosd.evidence.completeness import may_outcome_change
 from chaosd.k8s.owner_keys import ALLOW_OUTAGE
 from chaosd.ledger.ledger import Result, Verdict
+from chaosd.ledger.rules import note_forgiven
 from chaosd.ledger.witness_rules import forgive_loss
 from chaosd.ledger.witnessed import WitnessFault
 from chaosd.reasons import Code
@@ -104,7 +105,7 @@ def test_a_loss_spares_the_workload_and_its_node_until_it_is_forgiven() -> None:
     scene.run(10)
     assert "dataLost 1" in process.attempt().reasons[0].detail
     assert Code.DATA_LOST in codes(process.attempt(policy="nodes"))
-    scene.rewrite(partial(forgive_loss, workload=DB))
+    scene.rewrite(lambda ledger: note_forgiven(forgive_loss(ledger, DB), DB, scene.now()))
     scene.run(1)
     assert process.attempt().result == "killed"
 

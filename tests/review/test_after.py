@@ -36,7 +36,7 @@ def shop(cluster):
 
 
 def started(crash=CRASH, **options):
-    scene = Scene(configured(policy(), crash, FREEZE, helper=HELPER), shop)
+    scene = Scene(configured(policy(spare_failed=False), crash, FREEZE, helper=HELPER), shop)
     return scene, scene.leader(without=("plan",), **options)
 
 

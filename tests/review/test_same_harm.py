@@ -11,72 +11,24 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.evidence.selection.known_failures import KnownFailures
-from chaosd.evidence.selection.past_kills import summarize_for_sparing
 from chaosd.history.records import Kill
 from chaosd.ledger.ledger import Revision, workload_hash
 from chaosd.ledger.node_pods import Fate, NodePods
 from chaosd.ledger.shown import Bystanders, Hurt, Served, ServiceCheck, Shown
 from chaosd.ledger.worker import Worker
-from chaosd.loading.load import load_text
 from chaosd.reasons import Code
-from chaosd.review.spare import Sparing
-from chaosd.victims.target import Scope
-from tests.evidence.kills import DOWN, KEPT, NOW, OLD, WEB, checked, kill
+from tests.evidence.kills import DOWN, KEPT, NOW, WEB, checked, kill
 from tests.evidence.stuck import LETS_GO, SENDS, froze
-
-NODE = "Node/n1"
-POLICIES = {
-    "evict": "target: pod, action: evict",
-    "follower": "target: pod, action: evict, member: follower, leader: {lease: web}",
-    "leader": "target: pod, action: evict, member: leader, leader: {lease: web}",
-    "take": "target: pod, action: evict, take: 2",
-    "take all": "target: pod, action: evict, take: all, pdb: bypass",
-    "partial drain": "target: node, action: drain, node: {partial: true}",
-    "drain": "target: node, action: drain",
-    "reboot": "target: node, action: reboot",
-    "terminate": "target: node, action: terminate",
-    "hasty": "target: pod, action: evict, gracePeriodSeconds: 1",
-    "crash": "target: pod, action: crash",
-    "reset": "target: node, action: reboot, pdb: bypass",
-    "power off": "target: node, action: terminate, pdb: bypass",
-    "freeze": "target: pod, action: freeze",
-}
-FULL_DRAINS = {"drain", "reboot", "terminate"}
-EVICTING = {"evict", "follower", "leader", "take", "take all", "partial drain", "hasty"}
-EVICTING |= FULL_DRAINS
-ABRUPT = {"hasty", "crash", "reset", "power off"}
-OF_SEVERAL = {"take", "take all", *FULL_DRAINS}
-
-
-def find_codes(name: str, kills: list[Kill], keys: str = "", **asked: Any) -> set[Code]:
-    """Return the reasons for which that policy spares a workload after these kills."""
-    image = f"chaosd@sha256:{'1' * 64}"
-    text = (
-        f"helper: {{namespace: helpers, image: '{image}'}}\n"
-        "limits: {concurrent: 9, perHour: 9, perDay: 9}\n"
-        f"policies: [{{name: a, schedule: {{every: 1d}}, {POLICIES[name]}, {keys}}}]"
-    )
-    loaded = load_text(text, {}, NOW)
-    assert loaded.configuration, loaded.problems
-    (policy,) = loaded.configuration.policies
-    known = KnownFailures(summarize_for_sparing(kills), asked.get("forgiven", {}), NOW, "UTC")
-    no_target: Any = None  # it is only asked for a revision that isn't given
-    scope = Scope(loaded.configuration, policy, NOW)
-    workloads, revision = [asked.get("workload", WEB)], asked.get("revision", OLD)
-    reasons = Sparing.of(policy, known).reasons(no_target, scope, workloads, revision)
-    return {reason.code for reason in reasons}
-
-
-def list_spared(kills: list[Kill], keys: str = "", **asked: Any) -> set[str]:
-    return {name for name in POLICIES if find_codes(name, kills, keys, **asked)}
-
-
-def on_node(action: Action, pods: int = 1, *, without_drain: bool = False) -> Kill:
-    """web failed its users when it lost so many pods with a node."""
-    shown = Shown(checks={WEB: DOWN}, without_drain=without_drain)
-    others = {WEB: tuple(f"web-{number}" for number in range(pods))}
-    return kill(1, workload=NODE, action=action, planned=action, others=others, shown=shown)
+from tests.review.policies import (
+    ABRUPT,
+    EVICTING,
+    FULL_DRAINS,
+    NODE,
+    OF_SEVERAL,
+    find_codes,
+    list_spared,
+    on_node,
+)
 
 
 def with_falls(action: str, workload: str = WEB, **shown: Any) -> list[Kill]:
@@ -102,8 +54,7 @@ def test_actions_that_do_the_same_to_a_pod_get_the_same_answer(failed, alike):
     same_kind = {"reboot": {"reboot", "reset"}, "terminate": {"terminate", "power off"}}
     expected = alike | same_kind.get(failed.action, set())
     assert list_spared([failed], "spareFailed: true") == expected
-    # Intended: by default, a pod policy evicts an ordinary pod again, as each rollout does.
-    assert list_spared([failed]) == expected - {"evict"}
+    assert list_spared([failed]) == expected
     assert not list_spared([failed], "spareFailed: false")
     assert not list_spared([failed], revision=Revision("4", "bbbb"))
     assert not list_spared([failed], forgiven={workload_hash(WEB): int(NOW.timestamp())})
@@ -173,10 +124,10 @@ def test_a_node_that_did_not_come_back_may_still_be_drained():
     assert list_spared([failed], workload=NODE) == {"reboot", "reset"}
 
 
-def test_a_worker_that_was_cut_off_is_spared_from_every_eviction_but_the_ordinary_one():
+def test_a_worker_that_was_cut_off_is_spared_from_every_eviction():
     exited = [checked(1, ServiceCheck(Served.NO_SERVICE, worker=Worker("Celery", 137)))]
-    assert list_spared(exited) == EVICTING - {"evict"}
-    assert list_spared(exited, "spareFailed: true") == EVICTING
+    assert list_spared(exited) == EVICTING
+    assert not list_spared(exited, "spareFailed: false")
 
 
 @pytest.mark.parametrize("keys", ["", "spareFailed: false"])

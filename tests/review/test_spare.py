@@ -26,7 +26,7 @@ CUT_OFF = ServiceCheck(Served.NO_SERVICE, worker=Worker("Celery", 137))
 
 def killed_once(check: ServiceCheck = FAILED, **keys: Any) -> tuple[Scene, Process]:
     """web has recovered from an eviction, during which its callers met that."""
-    evicts = policy(schedule=SELDOM, **{"spare_failed": True, **keys})
+    evicts = policy(schedule=SELDOM, **keys)
     scene = Scene(configured(evicts), on.web(3, opt_in=True))
     process = scene.leader()
     assert process.attempt().result == "killed"
@@ -43,13 +43,13 @@ def test_a_failed_workload_is_not_killed_again_and_explain_says_why() -> None:
     (reason,) = explained.policies[0].workloads[0].reasons
     assert reason.code is Code.NOT_SURVIVED
     assert "198 of 240" in reason.detail
-    assert f"chaosd forgive {on.WEB}" in reason.detail
+    assert reason.detail.endswith(f"hooks or resources, also run chaosd forgive {on.WEB}")
 
 
 @pytest.mark.parametrize(
     ("check", "keys"),
-    [(FAILED, {"spare_failed": None}), (ServiceCheck(), {}), (ServiceCheck(Served.YES), {})],
-    ids=["by default", "not measured", "survived"],
+    [(FAILED, {"spare_failed": False}), (ServiceCheck(), {}), (ServiceCheck(Served.YES), {})],
+    ids=["turned off", "not measured", "survived"],
 )
 def test_others_are_killed_again(check: ServiceCheck, keys: dict[str, Any]) -> None:
     _, process = killed_once(check, **keys)
@@ -60,7 +60,7 @@ def test_others_are_killed_again(check: ServiceCheck, keys: dict[str, Any]) -> N
 def test_another_kind_of_failure_is_still_tried(check: ServiceCheck) -> None:
     scene, process = killed_once(check)
     consent(scene.cluster, "Deployment/web")
-    crashes = policy(schedule=SELDOM, spare_failed=True, action=Action.CRASH, dry_run=True)
+    crashes = policy(schedule=SELDOM, action=Action.CRASH, dry_run=True)
     scene.file.write(configured(crashes), "second")
     process.step("reload")
     assert process.attempt().result == "dryRun"
@@ -110,7 +110,7 @@ def test_nothing_is_killed_while_the_history_cannot_be_read() -> None:
     assert codes(process.attempt()) == {Code.UNREADABLE}
 
 
-@pytest.mark.parametrize("keys", [{}, {"spare_failed": False, "draw": "evidence"}])
+@pytest.mark.parametrize("keys", [{}, {"draw": "evidence"}])
 def test_a_worker_that_was_cut_off_is_spared_until_a_release(keys: dict[str, Any]) -> None:
     scene, process = killed_once(CUT_OFF, **keys)
     assert process.attempt().reasons[0].detail.endswith(" [uncleanExit 1]")
@@ -125,9 +125,7 @@ def test_a_node_is_spared_for_a_workload_that_did_not_survive_a_drain(
     replicas: int, is_spared: bool
 ) -> None:
     """Two pods are on the drained node. If they are all, the policy has agreed to the outage."""
-    scene, process = drains.begun(
-        configuration=configured(drains.drains(spare_failed=True, schedule=SELDOM))
-    )
+    scene, process = drains.begun(configuration=configured(drains.drains(schedule=SELDOM)))
     with scene.cluster.edit("deployments.apps", "shop", "web") as deployment:
         deployment["spec"]["replicas"] = replicas
     scene.run(60)
@@ -142,7 +140,7 @@ def test_a_node_is_spared_for_a_workload_that_did_not_survive_a_drain(
 
 
 def test_explain_names_the_failure_that_a_drain_would_repeat() -> None:
-    chosen = configured(policy(schedule=SELDOM), drains.drains(schedule=SELDOM))
+    chosen = configured(policy(schedule=SELDOM), drains.drains(schedule=SELDOM, spare_failed=False))
     scene, process = drains.begun(configuration=chosen)
     with scene.cluster.edit("deployments.apps", "shop", "web") as deployment:
         deployment["metadata"].setdefault("labels", {})["chaosd.io/enabled"] = "true"

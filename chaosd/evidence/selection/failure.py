@@ -1,8 +1,8 @@
 """One failure that chaosd shouldn't cause again, and the change that allows a retest.
 
-If web didn't survive an eviction, a second eviction would only hurt its users again, so a policy
-with ``spareFailed`` skips web. But chaosd has to retest at some point, or it could never confirm a
-fix. So :func:`failure_of` turns a past kill into a :class:`Failure`, which remembers the workload's
+If an eviction left web without a Ready pod, a second one would only hurt its users again, so a
+policy skips web. But chaosd has to retest at some point, or it could never confirm a fix. So
+:func:`failure_of` turns a past kill into a :class:`Failure`, which remembers the workload's
 *setup* (its probes, hooks, resources and so on) and its *release* (any other rollout).
 
 For example, web drops connections because it has no preStop hook. A new image changes nothing, but
@@ -15,6 +15,7 @@ from zoneinfo import ZoneInfo
 
 from msgspec import Struct
 
+from chaosd.evidence.selection.rollouts import is_in_rollouts
 from chaosd.evidence.weakness_table import FixPlace
 from chaosd.evidence.wording.long_form import describe_failure
 from chaosd.evidence.workload_assessment import WorkloadAssessment
@@ -41,18 +42,22 @@ class Failure(Struct, frozen=True):
     """Whether another release of that setup has had the one retest."""
     has_recovered: bool = True
     """Whether its pods were Ready again by the deadline."""
+    has_lost_data: bool = False
+    """Whether its witness missed writes. Then no change allows a kill without ``forgive``."""
     took_several: bool = False
     """Whether it lost more than one pod with a node."""
     without_drain: bool = False
     """Whether its pods went down with their machine."""
     has_hung_caller: bool = False
     """Whether a caller without a name hung too, which has agreed to nothing."""
+    is_in_rollouts: bool = False
+    """Whether each rollout has this failure too, so that an eviction adds no new harm."""
 
     @property
     def harm(self) -> tuple[bool, ...]:
         """Equal for failures of one kind that the same policies would repeat."""
         how = self.took_several, self.without_drain, self.fix_place is FixPlace.CLUSTER
-        return *how, self.has_recovered, self.has_hung_caller
+        return *how, self.has_recovered, self.has_hung_caller, self.is_in_rollouts
 
     @property
     def awaits_release(self) -> bool:
@@ -101,9 +106,11 @@ def failure_of(kill: Kill, assessment: WorkloadAssessment, zone: str) -> Failure
         assessment.policy,
         place,
         has_recovered=assessment.recovered,
+        has_lost_data=assessment.has_lost_data,
         took_several=bool(kill.planned) and len(kill.others.get(assessment.workload, ())) > 1,
         without_drain=kill.shown.without_drain,
         has_hung_caller=_has_hung_unknown_caller(assessment),
+        is_in_rollouts=is_in_rollouts(assessment),
     )
 
 

@@ -1,6 +1,6 @@
 """The shutdown probe: how an evicted pod stops, and how the pod that replaces it starts.
 
-Every deploy stops pods in the same way as an eviction, so what fails here can fail at each deploy.
+A deploy stops and starts pods in the same way, so it can lose the same requests.
 While the Service check tries the Service's address, this probe calls the *victim* (the evicted pod)
 and its *successor* directly. It finds or rules out weaknesses, and suggests a fix for each. The
 Service check's sampler runs it, and stores the results with the kill.

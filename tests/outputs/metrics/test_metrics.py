@@ -46,7 +46,7 @@ UNITS = ("seconds", "bytes", "ratio", "info")
 
 def busy(**changes: Any) -> Scene:
     """A scene in which every metric has been touched."""
-    web = policy(cooldown=timedelta(0))
+    web = policy(cooldown=timedelta(0), spare_failed=False)  # it is killed again after a failure
     drain = policy("drain", target=TargetKind.NODE, action=Action.DRAIN)
     scene = Scene(configuration(web, policy("night", windows=nights()), drain, **changes))
     scene.context.plan.kill_intervals = {"web": 3600.0}

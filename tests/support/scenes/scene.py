@@ -13,6 +13,7 @@ from chaosd.interfaces import Loaded
 from chaosd.ledger import store
 from chaosd.ledger.ledger import Intent, Ledger
 from chaosd.ledger.store import LedgerStore
+from chaosd.loading.load import with_spare_default
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.controllers import Controllers
@@ -62,10 +63,9 @@ def policy(name: str = "web", **fields: Any) -> Policy:
         "limits": Limits(),
         "deadline": timedelta(minutes=1),
         "cooldown": timedelta(0),
-        "spare_failed": False,
         "dry_run": False,
     }
-    return Policy(name=name, **{**usual, **fields})
+    return with_spare_default(Policy(name=name, **{**usual, **fields}))
 
 
 def configured(*policies: Policy, **fields: Any) -> Configuration:
