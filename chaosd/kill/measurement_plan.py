@@ -143,8 +143,6 @@ class MeasurementPlan(Struct, frozen=True):
     """Chooses the sampler."""
     hold: float = 0.0
     """The policy's ``hold`` in seconds, for a fault that lasts."""
-    needs_good_baseline: bool = False
-    """Whether the kill is called off if a try fails before it."""
     front_door: DoorPlan | None = None
     """Only for the eviction of one pod."""
 

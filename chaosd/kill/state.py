@@ -45,7 +45,7 @@ class KillMeter(Protocol):
     def begin(self, plan: MeasurementPlan, seconds: float) -> str | None:
         """Start measuring before the kill. Takes about ``seconds``, and can raise NotWatching.
 
-        If the plan needs a good baseline and a try fails, it stops, and returns the error.
+        If the victim's page already fails, it stops, and returns the error.
         """
 
     def is_sampling(self, intent: Intent) -> bool:

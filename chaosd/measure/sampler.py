@@ -83,7 +83,7 @@ class Sampler(Protocol):
 
     @property
     def baseline_error(self) -> str | None:
-        """The error of a try that failed before the kill, which then couldn't show anything."""
+        """Why the kill must be called off, such as a page that already fails."""
 
     def follow(self, intent: Intent) -> bool:
         """Record what the intent has done so far, and return whether the sampling is done."""
@@ -168,16 +168,14 @@ class KillMeter:
 
         Returns earlier if no traffic can be sent, and later if the first reads, a sample or the
         trial of a slow path take their time. Returns None if the kill may go ahead, and else the
-        reason: if the plan needs a good baseline, the first failed try ends it at once. Raises
-        NotWatching if the kill couldn't be measured.
+        reason, as soon as that is known. Raises NotWatching if the kill couldn't be measured.
         """
         clock = self._api.clock
         baseline = _Baseline(seconds, clock.boot() + seconds)
         self._start_sampler(plan, baseline)
-        first_try = TRY_TIMEOUT if plan.needs_good_baseline else 0.0
         longest = clock.real(max(seconds + extra_baseline_seconds(plan), longest_baseline(plan)))
         # The thread usually ends the wait. The timeout keeps a stuck one from holding up the kill.
-        baseline.wait(longest + POD_TIMEOUT + first_try + longest_wait(plan, clock))
+        baseline.wait(longest + POD_TIMEOUT + TRY_TIMEOUT + longest_wait(plan, clock))
         baseline.set()
         if baseline.has_died:
             raise NotWatching(_DIED)
@@ -281,8 +279,8 @@ class KillMeter:
             baseline.is_sampling = True
             baseline.started.set()
             is_ready = sampler.is_ready  # first, or a try could fail between the two questions
-            if plan.needs_good_baseline and not baseline.is_set() and sampler.baseline_error:
-                baseline.error = sampler.baseline_error
+            if not baseline.is_set() and (error := sampler.baseline_error):
+                baseline.error = error
                 return None
             if not (baseline.is_set() or is_ready):
                 until = max(until, clock.boot())  # the sampler needs a longer baseline

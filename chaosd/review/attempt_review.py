@@ -66,7 +66,7 @@ class AttemptReview:
         self._record = records.of(policy, ledger, configuration)
         self._with_refuted = records.refutations(ledger, configuration.windows.zone)
         self._is_drawn = slot.workload == EVERY_WORKLOAD
-        self._pretest = Pretest(context, policy, is_drawn=self._is_drawn and not slot.placebo)
+        self._pretest = Pretest(context, policy)
 
     def screen(self, ledger: Ledger, workload: Candidate) -> Reasons:
         """Return why a workload isn't eligible, its own reasons first. Its pods aren't read."""
@@ -80,7 +80,6 @@ class AttemptReview:
             record=self._record,
             spare_reasons=self._spare_now,
             is_drawn=self._is_drawn,
-            has_pretest=self._pretest.is_on,
         )
         return checks.first_reasons(workload, self._context.clock.now())
 
@@ -168,7 +167,6 @@ class AttemptReview:
             late=late,
             check=check_of_policy(self._policy),
             hold=self._policy.hold.total_seconds(),
-            needs_good_baseline=self._pretest.applies_to(examined),
             front_door=door if shutdown else None,
         )
 

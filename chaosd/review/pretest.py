@@ -1,10 +1,11 @@
-"""With ``draw: evidence``, spend no kill on a workload whose check fails beforehand.
+"""Spare a workload whose named page already fails, so that no kill adds to an incident.
 
-The policy picks another workload, and retries this one a day later. So it does if the check didn't
-start in time. The report shows the error for a week.
+The sampler decides that right before each kill (:mod:`chaosd.measure.service.failing_page`),
+whoever chose the victim. This module words the refusal, and remembers it for the report, for a
+week.
 
-This doesn't apply to a workload that has a witness or that ``chaosd attempt`` names, or to a kill
-of a leader or of all pods. A cut doesn't wait for a path that hangs.
+A workload that is never killed would stay at the front of a queue. So ``draw: evidence`` gives it
+its next turn a day later, and also if its check didn't start in time.
 """
 
 from collections import Counter
@@ -13,50 +14,42 @@ from datetime import datetime
 from msgspec.structs import replace
 
 from chaosd.config.model import Policy, TargetKind
-from chaosd.history.kinds import planned_kind
 from chaosd.kill.context import Context
 from chaosd.ledger.failing_checks import with_failure
 from chaosd.ledger.ledger import Ledger
 from chaosd.reasons import Code, Reason, Reasons
-from chaosd.victims.target import Candidate, Examined
+from chaosd.victims.target import Candidate
 
 _MAX_FAILURES_PER_NAMESPACE = 3
 """In one attempt. Each can take seconds, which must leave time for other tenants."""
 
 
-def _is_pretested(policy: Policy) -> bool:
+def _has_queue(policy: Policy) -> bool:
     return policy.draw == "evidence" and policy.target is TargetKind.POD
 
 
 def failing_check_reasons(ledger: Ledger, policy: Policy, workload: str, now: datetime) -> Reasons:
-    """A reason if the policy has passed the workload over, and it is too early to try again."""
+    """A reason if the policy's queue has passed the workload over, and its turn has yet to come."""
     check = ledger.failing_checks.get(workload)
-    if not (check and check.holds_back(policy.name, now) and _is_pretested(policy)):
+    if not (check and check.holds_back(policy.name, now) and _has_queue(policy)):
         return ()
     if policy.dry_run or not policy.shutdown_probe:
         return ()
-    return (_reason(workload, check.why),)
-
-
-def _reason(workload: str, why: str) -> Reason:
-    detail = f"the check of {workload} fails without a kill ({why}), so it waits for up to a day"
-    return Reason(Code.CHECK_FAILS, detail)
+    detail = (
+        f"the check of {workload} failed without a kill ({check.why}), so its next turn is a day"
+        " later. To test it sooner, name it in chaosd attempt"
+    )
+    return (Reason(Code.CHECK_FAILS, detail),)
 
 
 class Pretest:
-    """The checks that fail during one attempt. ``is_drawn``: nobody has named the workload."""
+    """The checks that fail during one attempt."""
 
-    def __init__(self, context: Context, policy: Policy, *, is_drawn: bool) -> None:
+    def __init__(self, context: Context, policy: Policy) -> None:
         self._context = context
         self._policy = policy
-        self.is_on = is_drawn and _is_pretested(policy)
         self.failures = Counter[str]()
         """By namespace."""
-
-    def applies_to(self, examined: Examined) -> bool:
-        """Whether the check decides the result: not with a witness, or an expected outage."""
-        costs_an_outage = planned_kind(self._policy, examined.group).costs_an_outage
-        return self.is_on and not (examined.witnesses or costs_an_outage)
 
     def has_time_for(self, workload: Candidate) -> bool:
         """Whether its namespace may still take up this attempt's time."""
@@ -64,7 +57,7 @@ class Pretest:
 
     def note_late_start(self, workload: Candidate) -> None:
         """Let the queue move on, or a namespace that is slow to read would stay at its front."""
-        if self.is_on:
+        if _has_queue(self._policy):
             self.note_failure(workload, "chaosd's own check started too late or had an error")
 
     def note_failure(self, workload: Candidate, why: str) -> Reason:
@@ -77,5 +70,9 @@ class Pretest:
             checks = with_failure(ledger.failing_checks, name, self._policy.name, why, now)
             return replace(ledger, failing_checks=checks)
 
-        self._context.try_change("write down a failing check", note)
-        return _reason(name, why)
+        if self._policy.target is TargetKind.POD:  # the report has no entry for a node
+            self._context.try_change("write down a failing check", note)
+        step = (
+            "Kills go on once the page answers. If the path is wrong, correct chaosd.io/check-path"
+        )
+        return Reason(Code.CHECK_FAILS, f"a kill of {name} could add to an incident: {why}. {step}")

@@ -18,7 +18,7 @@ def from_outside(plan: MeasurementPlan, url: str | None) -> MeasurementPlan:
         for subject in plan.subjects
     )
     door = DoorPlan(url=url) if url else None
-    return replace(plan, subjects=subjects, front_door=door, needs_good_baseline=bool(url))
+    return replace(plan, subjects=subjects, front_door=door)
 
 
 class OutsideMeter:

@@ -66,7 +66,7 @@ def test_slow_pods_of_one_namespace_leave_places_for_the_others():
     over = Event()
 
     class Lingering:
-        is_ready, needs_baseline, pause = True, False, 0
+        is_ready, needs_baseline, pause, baseline_error = True, False, 0, None
 
         def __init__(self, api, plan): ...
         def begin(self, start, due): ...

@@ -1,7 +1,6 @@
-"""With ``draw: evidence``, no kill is spent on a workload whose check fails beforehand."""
+"""A workload whose named page already fails is spared, whoever chose it."""
 
 from datetime import timedelta
-from threading import Event
 
 import pytest
 from msgspec.structs import replace
@@ -11,17 +10,18 @@ from chaosd.history.answer import Place
 from chaosd.ledger.failing_checks import MAX_FAILING_CHECKS, with_failure, without_failure
 from chaosd.reasons import Code
 from chaosd.risks.evidence import read_evidence
-from chaosd.sandbox.listener import Listener
 from chaosd.sandbox.pods import WARM_UP
-from chaosd.sandbox.scenarios import HTTP
-from chaosd.sandbox.server import HttpPods
+from chaosd.sandbox.scenarios import HTTP, OPT_IN
 from chaosd.schedule.times import EVERY_WORKLOAD, Slot
-from tests.measure.kills import EVICT, PATH, PROBED, WEB, Kills, web
+from tests.measure.kills import DRAIN, EVICT, PATH, PROBED, WEB, Kills, web
 from tests.support import scenarios
+from tests.support.consent import TO_OUTAGE
 from tests.support.scenes.scene import START, Scene, codes, configured, policy
+from tests.support.tables import named_rows
 from tests.support.waiting import until
 
 DAY = timedelta(days=1)
+BAD = "bad/Deployment/app-0"
 FAILING = web(2, PROBED, {WARM_UP: "1000000000"}, PATH)
 
 
@@ -47,7 +47,7 @@ def test_it_draws_another_and_the_report_says_why(tmp_path):
         )
         (judged,) = (each for each in evidence.workloads if each.workload == WEB)
         assert "503" in judged.failing_check
-        assert judged.open_questions[0].startswith("Not killed: test requests fail even without")
+        assert judged.open_questions[0].startswith("Not killed: test requests failed even without")
 
 
 class Network:
@@ -63,11 +63,11 @@ class Network:
         return False
 
     def begin(self, plan, seconds):
-        if plan.victim.namespace != "bad" or not plan.needs_good_baseline:
+        if plan.victim.namespace != "bad":
             return None
         self.tried += 1
         self.scene.clock.advance(timedelta(seconds=self.seconds))
-        return "timed out"
+        return "status 503"
 
 
 def beside_failing_checks(seconds=0, **fields):
@@ -112,29 +112,38 @@ def test_a_namespace_full_of_failing_checks_leaves_the_others_their_order():
 
 
 @pytest.mark.realtime
-@pytest.mark.parametrize("notes", [PATH, {}], ids=["its owner's path", "its probe's path"])
-def test_a_check_that_hangs_is_waited_for_even_if_the_attempt_is_late(tmp_path, notes):
-    class Silent(HttpPods):
-        def ready(self, pod):
-            address = self.address(pod), HTTP["containerPort"]
-            if address not in self._listeners:
-                self._listeners[address] = Listener(address, lambda _: is_over.wait(30))
-                self._proxy.update_ports()
-            return super().ready(pod)
+@named_rows(
+    ("keys", "workload"),
+    {
+        "drawn": (EVICT, EVERY_WORKLOAD),
+        "named": (EVICT, WEB),
+        "all pods": (f"{EVICT}, take: all, pdb: bypass", WEB),
+        "a cut": (EVICT.replace("evict", "cut, hold: 20s"), WEB),
+        "a drain": (DRAIN, EVERY_WORKLOAD),
+    },
+)
+def test_a_failing_page_is_waited_for_even_if_the_attempt_is_late(tmp_path, keys, workload):
+    def fill(cluster):
+        notes = PATH | TO_OUTAGE | {"chaosd.io/cut": "dns"}
+        web(2, PROBED, {WARM_UP: "1000000000"}, notes)(cluster)
+        scenarios.settle(cluster)
+        node = cluster.all("pods", "shop")[0]["spec"]["nodeName"]
+        with cluster.edit("nodes", "", node) as item:
+            item["metadata"]["labels"][OPT_IN] = "true"
 
-    def is_passed_over():
-        slot = Slot("web", EVERY_WORKLOAD, kills.context.clock.now() - timedelta(seconds=5))
+    def refusals():
+        slot = Slot("web", workload, kills.context.clock.now() - timedelta(seconds=5))
         ended = kills.daemon.process.timetable.attempts.run(slot, slot.action_id(0))
-        return Code.CHECK_FAILS in codes(ended)
+        seen[:] = ended.reasons
+        return [reason.detail for reason in ended.reasons if reason.code is Code.CHECK_FAILS]
 
-    is_over = Event()
-    keys = f"{EVICT}, draw: evidence, serviceCheck: requests"
-    kills = Kills(tmp_path, web(2, PROBED, notes=notes), keys, Silent)
+    seen = []
+    kills = Kills(tmp_path, fill, keys, concurrent=2)
     with kills.site, kills.daemon:
-        try:
-            until(is_passed_over, "a failed check")
-        finally:
-            is_over.set()
+        (refusal,) = until(refusals, lambda: seen)
+        assert not kills.site.intents()
+    assert WEB in refusal
+    assert "status 503. Kills go on once the page answers" in refusal
 
 
 def test_slow_checks_end_the_attempt_in_time_for_other_policies():
@@ -142,19 +151,17 @@ def test_slow_checks_end_the_attempt_in_time_for_other_policies():
     assert (codes(process.attempt()), network.tried) == ({Code.NO_CANDIDATE, Code.CHECK_FAILS}, 2)
 
 
-def test_a_named_workload_is_killed_anyway_and_forgotten():
-    scene, process, _ = beside_failing_checks()
-    process.attempt()
-    scene.run(10)
-    name = min(scene.ledger().failing_checks)
-    assert process.attempt(workload=name).result == "killed"
-    assert name not in scene.ledger().failing_checks
-
-
-def test_a_random_draw_needs_no_check():
-    select = Select(min_age=timedelta(0), namespaces=("bad",))
-    _, process, network = beside_failing_checks(draw="random", select=select)
-    assert (process.attempt().result, network.tried) == ("killed", 0)
+@pytest.mark.parametrize(
+    ("draw", "workload"), [("random", EVERY_WORKLOAD), ("random", BAD), ("evidence", BAD)]
+)
+def test_it_is_killed_as_soon_as_its_page_answers_and_forgotten(draw, workload):
+    select = Select(min_age=timedelta(0), names="^app-0$")
+    scene, process, _ = beside_failing_checks(draw=draw, select=select)
+    assert Code.CHECK_FAILS in codes(process.attempt(workload=workload))
+    assert BAD in scene.ledger().failing_checks
+    process.context.instruments.kill_meter = None
+    assert process.attempt(workload=workload).result == "killed"
+    assert BAD not in scene.ledger().failing_checks
 
 
 @pytest.mark.parametrize(
@@ -167,7 +174,7 @@ def test_a_random_draw_needs_no_check():
         ({"shutdown_probe": False}, DAY / 2, False),
     ],
 )
-def test_the_same_policy_waits_for_a_day(fields, age, waits):
+def test_the_same_queue_gives_it_the_next_turn_a_day_later(fields, age, waits):
     chosen = policy(draw="evidence", **fields)
     scene = Scene(configured(chosen), web(2, PROBED))
     process = scene.leader(without=("plan",))

@@ -13,13 +13,11 @@ from chaosd.measure.shutdown.stop_and_start import Sample
 from chaosd.sandbox.pods import WARM_UP
 from chaosd.sandbox.scenarios import HTTP
 from chaosd.sandbox.server import HttpPods
-from chaosd.schedule.times import EVERY_WORKLOAD, Slot
 from tests.measure.kills import EVICT, PATH, PRE_STOP, PROBED, WEB, Kills, codes, web
 from tests.measure.reach import NEIGHBORS_ONLY, add_canary, apply_policy
 from tests.support import scenarios
 from tests.support.sandbox import Denial
 from tests.support.tables import named_rows
-from tests.support.waiting import until
 
 EVICT_WEB = EVICT.replace("minReplicas: 1", "minReplicas: 2")
 
@@ -66,15 +64,10 @@ def test_it_is_named_in_a_mesh_where_one_failed_request_ends_the_traffic(tmp_pat
 
 
 @pytest.mark.realtime
-def test_a_skipped_attempt_names_it_too(tmp_path):
-    def failing_checks():
-        slot = Slot("web", EVERY_WORKLOAD, kills.context.clock.now())
-        ended = kills.daemon.process.timetable.attempts.run(slot, slot.action_id(0))
-        return [reason.detail for reason in ended.reasons if reason.code == "checkFails"]
-
+def test_a_queue_kills_what_chaosd_merely_cannot_reach_too(tmp_path):
     kills = isolated(tmp_path, Unreachable, f"{EVICT_WEB}, draw: evidence")
-    with kills.site, kills.daemon:
-        assert "NetworkPolicy neighbors-only" in until(failing_checks, "a failed check")[0]
+    check = kills.first(lambda check: check.cause is CheckCause.NETWORK_POLICY).checks[WEB]
+    assert check.served is Served.NOT_MEASURED
 
 
 @pytest.mark.realtime

@@ -19,6 +19,7 @@ from chaosd.api_client.cluster import ClusterClient
 from chaosd.cli.verdict import judge_answer
 from chaosd.config.model import Configuration, Prometheus
 from chaosd.evidence.assessment import assess
+from chaosd.evidence.selection.known_failures import KnownFailures
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.wording.history_answer import judge_kill
@@ -49,6 +50,7 @@ from chaosd.measure.service.baseline import LONG_BASELINE
 from chaosd.measure.shutdown.stop_and_start import Sample
 from chaosd.measure.traffic.victim_errors import RealTraffic, _Progress, read_intents
 from chaosd.notify.notifications import SentLog, Situation, pending_notifications
+from chaosd.review.spare import Sparing
 from chaosd.victims.pod.target import PodTarget
 from chaosd.victims.target import Scope
 from chaosd.victims.witness.samples import Answer
@@ -87,6 +89,8 @@ class Result(NamedTuple):
     """Whether a policy with this action in ``after`` may go on."""
     has_withstood: bool
     """Whether chaosd holds that a test could have failed, and saw no harm. That confirms fixes."""
+    is_spared: bool
+    """Whether the same policy now spares the workload."""
 
     @property
     def claim(self) -> str:
@@ -109,6 +113,11 @@ def run(case: Case, *, are_sockets_lost: bool = False) -> Result:
     if case.in_traffic and case.pod.has_service:
         kill.count_traffic(case.in_traffic)
     return _read_outputs(kill, decode(encode(bound_ledger(kill.ledger))).find(ID))
+
+
+def take_baseline(case: Case) -> str | None:
+    """Return why chaosd calls the kill of a case off; None if it goes ahead."""
+    return _Kill(case, -LONG_BASELINE).sample_service(BASELINE)
 
 
 @lru_cache(maxsize=1)
@@ -146,6 +155,7 @@ def _read_outputs(kill: _Kill, intent: Intent) -> Result:
         message=messages[0].text,
         has_earned_more=not unearned_reasons(harsher, past, record.revision, now, is_asked=False),
         has_withstood=assess(record).workloads[WEB].has_withstood,
+        is_spared=not Sparing.of(kill.policy("web"), KnownFailures(past, {}, now, "UTC")).is_empty,
     )
 
 
@@ -265,7 +275,8 @@ class _Kill:
     def showed(self, intent_id: str, shown: Shown) -> None:
         self.closed = note_shown(self.closed, intent_id, shown)
 
-    def sample_service(self, baseline: float) -> None:
+    def sample_service(self, baseline: float) -> str | None:
+        """Run the samplers. Returns why they called the kill off, if they did."""
         policy = self.policy("web")
         scope = Scope(self.configuration, policy, START)
         target = PodTarget(ClusterClient(self._api))
@@ -287,7 +298,7 @@ class _Kill:
             next(starts, self.clock.start)(work)
 
         try:
-            KillMeter(self, self._api, start, samplers=samplers).begin(plan, baseline)
+            return KillMeter(self, self._api, start, samplers=samplers).begin(plan, baseline)
         finally:
             self.time.finish()
 

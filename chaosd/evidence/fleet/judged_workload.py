@@ -239,7 +239,7 @@ class Judgement(Struct, frozen=True, rename="camel"):
         lines = []
         if self.failing_check:
             lines.append(
-                f"not killed: test requests fail even without a kill ({self.failing_check})"
+                f"not killed: test requests failed even without a kill ({self.failing_check})"
             )
         lines += (f"{tally.not_measured}: {tally.why}" for tally in self.by_action if tally.missing)
         # Kinds of failure that got a weaker check for the same reason share one sentence.

@@ -59,7 +59,7 @@ PHRASES: dict[Unjudged | Spared, str] = {
     Spared.UNSUITED: "unsuited to the policy's action or deadline",
     Spared.NO_CONSENT: "that could lose data or jobs (run a witness, or ask for consent)",
     Spared.DISRUPTION_BUDGET: "whose disruption budget allows no eviction",
-    Spared.CHECK_FAILS: "whose test requests fail even without a kill",
+    Spared.CHECK_FAILS: "whose test requests failed even without a kill",
 }
 """Each obstacle in words that follow a number of services, as in "12 not opted in"."""
 NEEDS_WITNESS = (Unjudged.NO_SERVICE, Unjudged.WORKER, Unjudged.NO_WITNESS)

@@ -22,6 +22,7 @@ from chaosd.measure.service.containers import HTTP2_ONLY, TLS, ServingPod
 from chaosd.measure.service.kept_serving import CLIENT_ERRORS
 from chaosd.measure.service.service_choice import Serving
 from chaosd.measure.service.traffic_choice import Request, Route
+from chaosd.measure.shutdown.stop_and_start import Sample
 from chaosd.measure.why import Why, blame_path
 
 _EVERY_SECONDS = 1.0
@@ -72,6 +73,8 @@ class PathRequests:
         self._hold = hold
         self._stopped = Event()
         self._permitted_until = -math.inf
+        self.answers: tuple[Sample, ...] = ()
+        """What the ``tries`` got. Replace the tuple; another thread reads it."""
         self.cut_ends = math.inf
         """When the cut ends or has ended, on the boot clock."""
         self.tries: tuple[Try, ...] = ()
@@ -110,6 +113,7 @@ class PathRequests:
         if answer.status == HTTPStatus.TOO_MANY_REQUESTS:
             self.was_limited = True
             return
+        self.answers = (*self.answers, answer)
         is_success = answer.status is not None and 200 <= answer.status < 300
         error = None if is_success else answer.error or f"status {answer.status}"
         # After a first answer of 4xx nothing can be shown, and a server may report each request.

@@ -42,12 +42,15 @@ from chaosd.measure.moments import group_failures
 from chaosd.measure.service.application import is_annotated
 from chaosd.measure.service.containers import ServingPod
 from chaosd.measure.service.destination import Destination, describe_read_failure
+from chaosd.measure.service.failing_page import describe_failing_page, needs_more_tries
 from chaosd.measure.service.pod_shape import shape_of
 from chaosd.measure.service.proxy_reach import with_reach_in_cut
 from chaosd.measure.timing import to_boot
 from chaosd.measure.traffic.victim_errors import HitService
 from chaosd.measure.why import Why
 
+_BASELINE_REQUESTS = 5
+"""About how many requests precede a cut, at one a second."""
 _READ_SECONDS = 1.0
 _CONSENT_AND_EVENTS_SECONDS = 2.0
 _MAX_EVENTS = 50
@@ -60,7 +63,6 @@ _EXITS_WHEN_STOPPED = (0, 137, 143)
 class CutSampler:
     """Measures one cut."""
 
-    is_ready = True
     pause = _READ_SECONDS / 2
 
     def __init__(self, api: Api, plan: MeasurementPlan) -> None:
@@ -126,16 +128,21 @@ class CutSampler:
             self._requests.stop()
 
     @property
+    def is_ready(self) -> bool:
+        """Whether the requests so far tell if the owner's page mostly fails."""
+        return not (self._requests and needs_more_tries(self._requests.answers, _BASELINE_REQUESTS))
+
+    @property
     def needs_baseline(self) -> bool:
         """Whether any traffic is being sent."""
         return self._requests is not None
 
     @property
     def baseline_error(self) -> str | None:
-        """The error of a request that has failed, or its cause. It is only asked before the cut."""
-        error = self._first_error
-        why = self._why_kept_out() if error else None
-        return why.text if why else error
+        """How the owner's page fails, if it mostly does. It is only asked before the cut."""
+        answers = self._requests.answers if self._requests else ()
+        in_mesh = self._subject.why_blind is not None
+        return describe_failing_page(answers, in_mesh=in_mesh, window=_BASELINE_REQUESTS)
 
     def _why_kept_out(self) -> Why | None:
         """Name a NetworkPolicy that blocks chaosd, or may, if no request has got an answer."""

@@ -86,7 +86,7 @@ class FrontDoorSampler(ServiceSampler):
     @property
     @override
     def baseline_error(self) -> str | None:
-        """The reason to call the kill off, because it couldn't show anything."""
+        """The reason to call the kill off."""
         # A route that can't be checked spares no pod. A URL does: it is all that is measured.
         if self._door_plan.url is not None and self._is_door_ready:
             unchecked = self._door.why_unchecked(math.inf)  # all requests so far are the baseline

@@ -9,6 +9,7 @@ from chaosd.api_client.api import Api
 from chaosd.calls import CallFailed, Unanswered
 from chaosd.history.kinds import kind_of_failure
 from chaosd.k8s.data import keeps_data
+from chaosd.k8s.meta import NODE
 from chaosd.kill.measurement_plan import MeasurementPlan, Subject
 from chaosd.ledger.ledger import Intent, Verdict
 from chaosd.ledger.shown import Moments, Served, ServiceCheck, Shown
@@ -102,9 +103,7 @@ class ServiceSampler:
     @property
     def is_ready(self) -> bool:
         """Whether slow requests are in flight, and enough tries have ended."""
-        if self._plan.needs_good_baseline and any(each.awaits_first_try for each in self._services):
-            return False
-        if any(service.has_short_baseline for service in self._services):
+        if any(service.awaits_page or service.has_short_baseline for service in self._services):
             return False
         return self._in_flight is None or self._in_flight.is_ready
 
@@ -116,8 +115,12 @@ class ServiceSampler:
 
     @property
     def baseline_error(self) -> str | None:
-        """The error of a try that has failed. It is only asked before the kill."""
-        return next(filter(None, (service.baseline_error for service in self._services)), None)
+        """Which page of a victim mostly fails, if any. It is only asked before the kill."""
+        for service in self._services:
+            if not service.subject.is_bystander and (error := service.page_error):
+                is_on_node = self._plan.victim.kind == NODE
+                return f"{service.subject.workload}: {error}" if is_on_node else error
+        return None
 
     @property
     def pause(self) -> float:

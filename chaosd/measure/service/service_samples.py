@@ -18,6 +18,7 @@ from chaosd.measure.moments import service_moments
 from chaosd.measure.service.application_port import ApplicationPort
 from chaosd.measure.service.baseline import NoisyBaseline
 from chaosd.measure.service.destination import Destination
+from chaosd.measure.service.failing_page import describe_failing_page, needs_more_tries
 from chaosd.measure.service.kept_serving import (
     FAILOVER_SECONDS,
     IN_FLIGHT_SECONDS,
@@ -192,6 +193,19 @@ class ServiceSamples:
         return self.is_dialing and not has_ended
 
     @property
+    def awaits_page(self) -> bool:
+        """Whether more requests must end to tell if the owner's page mostly fails."""
+        if self._kills or not (self.is_dialing and self.route.method is Method.PATH):
+            return False
+        return self.awaits_first_try or needs_more_tries(self._dialer.tries())
+
+    @property
+    def page_error(self) -> str | None:
+        """How the owner's page fails, if it mostly does."""
+        tries = self._dialer.tries() if self.route.method is Method.PATH else ()
+        return describe_failing_page(tries, in_mesh=bool(self.serving.why_blind))
+
+    @property
     def has_short_baseline(self) -> bool:
         """Whether its tries work, but a kill at this moment would have too few before it."""
         now, tries = self._clock.boot(), self._dialer.tries()
@@ -274,7 +288,8 @@ class ServiceSamples:
         if self._baseline:
             self._baseline.update(self._clock.boot())
         is_owners = self.route.method is Method.PATH
-        if self.first_error or (is_owners and list_refusals(self._dialer.tries())):
+        has_failed = self.first_error and not self.awaits_page
+        if has_failed or (is_owners and list_refusals(self._dialer.tries())):
             self.has_given_up = True
             self.stop()
         elif self.route.request and self.route.method is Method.PROBE_PATH:
