@@ -936,11 +936,12 @@ class Code(OpenEnum):
             Table.WORKLOAD: (
                 "The owner hasn't set `chaosd.io/allow-outage` to accept"
                 " [losing](pods.md#take-several-pods) all pods, more than the budget"
-                " allows, or a StatefulSet's majority."
+                " allows, a majority, or a pod that a Service"
+                " [selects by name](operations.md#what-still-serves)."
             ),
             Table.NODE: (
-                "A workload would be left without a Ready pod, or a StatefulSet without its"
-                " majority, and nobody has [allowed that](nodes.md#outages)."
+                "A workload or a Service would be left without a Ready pod, or a StatefulSet"
+                " without its majority, and nobody has [allowed that](nodes.md#outages)."
             ),
         },
     )
@@ -955,6 +956,19 @@ class Code(OpenEnum):
                 " List `crash` or `freeze` in its `chaosd.io/actions`, or run a witness."
             ),
             Table.NODE: "A [worker](databases.md#workers) would stop abruptly, without consent.",
+        },
+    )
+    IMAGE_WITHDRAWN = ReasonFacts(
+        code="imageWithdrawn",
+        predicate="has an image that can't be pulled",
+        step="change the image, as `chaosd risks` suggests",
+        try_step="change the image, as `chaosd risks` suggests",
+        meanings={
+            Table.WORKLOAD: (
+                "Its image was [withdrawn](risk-rules.md), so the pod may not start again. Change"
+                " the image. If a mirror has it, list `image-gone` in `chaosd.io/ignore-risks`."
+            ),
+            Table.NODE: "One of its pods has a withdrawn image, and may not start again.",
         },
     )
     LEADER_UNKNOWN = ReasonFacts(
@@ -1075,7 +1089,8 @@ class Code(OpenEnum):
             Table.WORKLOAD: (
                 "It [keeps data](databases.md#consent), and a pod would stop abruptly, or take that"
                 " data with it. Run a witness, or accept a loss with"
-                ' `chaosd.io/allow-data-loss: "true"`.'
+                ' `chaosd.io/allow-data-loss: "true"`. Or it is a well-known store, and needs its'
+                " own opt-in label."
             ),
             Table.NODE: (
                 "A workload's data would be erased, or its pod would stop abruptly, without"

@@ -45,7 +45,7 @@ class MissingConsent(Struct):
         ]
         self.spared += missing
         # Consent is examined last, so any reason that may pass can hide the want of it.
-        if not (missing or examined.victim) and may_need_consent(policy, candidate.workload):
+        if not (missing or examined.victim) and may_need_consent(policy):
             self.unchecked += 1
 
     def describe(self) -> Iterator[str]:

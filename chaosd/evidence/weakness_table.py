@@ -447,6 +447,19 @@ NO_POD_ON_NODE = _add(
         fix_place=FixPlace.AROUND,
     )
 )
+PINNED_SERVICE = _add(
+    WeaknessFacts(
+        code="pinnedService",
+        problem="Has a Service that only one of its pods can serve",
+        fix="Select by a role label that fails over",
+        has_short_remedy=True,
+        meaning="A Service that selects the victim by its name or index had no other pod.",
+        page="fixes.md#service-settings",
+        retest=Retest.PASSES,
+        explains=Explains.FAILURES,
+        fix_place=FixPlace.AROUND,
+    )
+)
 LISTS_UNREADY_PODS = _add(
     WeaknessFacts(
         code="listsUnreadyPods",

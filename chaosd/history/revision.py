@@ -49,6 +49,7 @@ class _Selector(Record, frozen=True):
 
 
 class FullTemplateSpec(TemplateSpec, frozen=True):
+    node_name: str = ""
     containers: tuple[ContainerSetup, ...] | None = None
     init_containers: tuple[ContainerSetup, ...] | None = None
     volumes: tuple[dict[str, Any], ...] | None = None

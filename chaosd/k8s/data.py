@@ -1,18 +1,34 @@
 """Whether a workload keeps data, and whether that goes with its pod."""
 
 import re
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 
+from chaosd.k8s.default_container import name_default_container
 from chaosd.k8s.mesh import mesh_sidecars
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.k8s.pods import Container, Pod
-from chaosd.k8s.programs import STORE_COMMANDS, is_store_image
-from chaosd.k8s.roles import MAX_IMAGE_LENGTH, names_of
+from chaosd.k8s.pods import Container, Pod, Volume
+from chaosd.k8s.programs import (
+    Trait,
+    is_store_image,
+    name_product,
+    name_store_of_command,
+    names_with,
+)
+from chaosd.k8s.roles import MAX_IMAGE_LENGTH, Role, names_of, role_of
+from chaosd.k8s.scheduling import required_terms
 
 _CACHE = "memcached"
 """No restart keeps its data, and no claim would help."""
 _TOOLS = frozenset({"ui", "exporter", "operator", "client", "consumer", "producer"})
 """Words that make an image a tool for the store that it names."""
+NODE_SERVICES = re.compile(
+    r"/(?:etc/(?:localtime|timezone|ssl|pki|ca-certificates)|usr/share/(?:zoneinfo|ca-certificates)"
+    r"|lib/modules|proc|sys|(?:var/)?run|var/log)(?:/.*)?"
+)
+"""Host paths that are alike on every node, and so are no data of the pod."""
+_NODE_NAMES = ("kubernetes.io/hostname", "metadata.name")
+_STORES = names_with(Trait.STORE) - {_CACHE}
+_VOTERS = names_with(Trait.VOTES)
 _SCRATCH_PATH = re.compile(r"/+(tmp|run|dev/shm|var/(tmp|run|cache))(/|$)")
 
 
@@ -29,10 +45,33 @@ def keeps_data(workload: WorkloadKey, pods: Iterable[Pod] = ()) -> bool:
     return is_stateful_set(workload) or any(pod.claims for pod in pods)
 
 
-def has_data_in_pod(workload: WorkloadKey, pod: Pod, injected: Collection[str] = ()) -> bool:
+def is_known_store(workload: WorkloadKey, pod: Pod) -> bool:
+    """Whether a pod is there to run a well-known store. A cache in a sidecar doesn't count."""
+    return not _STORES.isdisjoint(_name_programs(pod)) or is_voting_store(workload, pod)
+
+
+def is_voting_store(workload: WorkloadKey, pod: Pod) -> bool:
+    """Whether a pod is a member of a well-known store that needs a majority of its members."""
+    # Without data, it is a client, such as Consul's agent, or no member of a cluster.
+    return keeps_data(workload, [pod]) and not _VOTERS.isdisjoint(_name_programs(pod))
+
+
+def _name_programs(pod: Pod) -> Iterator[str | None]:
+    """Yield what the names, images and commands of a pod's main containers suggest."""
+    default = name_default_container(pod)
+    for container in pod.containers:
+        # Vault's agent has the image of the server.
+        if container.name == default or role_of(container) is not Role.HELPER:
+            yield container.name
+            yield name_product(container.image[:MAX_IMAGE_LENGTH])
+            yield name_store_of_command(_name_executable(container))
+
+
+def has_data_in_pod(workload: WorkloadKey, pod: Pod, harmless: Collection[str] = ()) -> bool:
     """Whether a pod's replacement would lack data that the pod has now.
 
-    Most emptyDirs hold none. ``injected`` names the volumes that came with an injected sidecar.
+    Most emptyDirs hold none. A hostPath is like one, if the pod may start on another node.
+    ``harmless`` names volumes that don't count, such as those of an injected sidecar.
     """
     if pod.lasting_claims:  # its data is there, and an emptyDir beside that is scratch space
         return False
@@ -54,19 +93,40 @@ def has_data_in_pod(workload: WorkloadKey, pod: Pod, injected: Collection[str] =
         )
     }
     for volume in pod.spec.volumes or ():
-        if volume.name not in written or volume.name in injected:
+        if volume.name not in written or volume.name in harmless:
             continue
         if volume.empty_dir is not None and not volume.empty_dir.get("medium"):
             return True
-        # Only a StatefulSet is likely to have its one copy in memory, or on an ephemeral claim.
-        if is_stateful and (volume.empty_dir is not None or volume.ephemeral is not None):
+        # Only a StatefulSet is likely to have its one copy in memory, on an ephemeral claim, or on
+        # its node.
+        is_transient = volume.empty_dir is not None or volume.ephemeral is not None
+        if is_stateful and (is_transient or _stays_behind(volume, pod)):
             return True
     return False
 
 
+def _stays_behind(volume: Volume, pod: Pod) -> bool:
+    """Whether a volume is a folder of the pod's node, and its replacement may get another node."""
+    if volume.host_path is None or NODE_SERVICES.fullmatch(volume.host_path.path):
+        return False
+    if not (pod.spec.node_selector or {}).keys().isdisjoint(_NODE_NAMES):
+        return False
+    required = required_terms(pod.spec)
+    terms = (required.node_selector_terms if required else None) or ()
+    rules = (*(terms[0].match_expressions or ()), *(terms[0].match_fields or ())) if terms else ()
+    return len(terms) != 1 or not any(
+        rule.key in _NODE_NAMES and rule.operator == "In" and len(rule.values or ()) == 1
+        for rule in rules
+    )
+
+
+def _name_executable(container: Container) -> str:
+    return next(iter(container.command_line), "").rpartition("/")[2]
+
+
 def _is_store(container: Container) -> bool:
-    program = next(iter(container.command_line), "").rpartition("/")[2]
-    return (program in STORE_COMMANDS and program != _CACHE) or _names_store(names_of(container))
+    is_server = name_store_of_command(_name_executable(container)) in _STORES
+    return is_server or _names_store(names_of(container))
 
 
 def _may_be_store(container: Container) -> bool:

@@ -113,7 +113,8 @@ TABLE: Mapping[str, Row] = {
         (Place.ANNOTATION,),
         "true",
         "Lets a policy [take](pods.md#take-several-pods) all pods, more than a budget"
-        " allows, or a StatefulSet's majority. Lets a drain, reboot or termination"
+        " allows, a majority, or a pod that a Service"
+        " [selects by name](operations.md#what-still-serves). Lets a drain, reboot or termination"
         " [leave it without a Ready pod](nodes.md#outages).",
         is_exact=True,
     ),
@@ -123,7 +124,8 @@ TABLE: Mapping[str, Row] = {
         "true",
         "Allows the [abrupt kill](databases.md#consent) of a workload that keeps data, if it has no"
         " witness or replicates asynchronously. For a StatefulSet that keeps data without a claim,"
-        " it also allows evictions and drains.",
+        " it also allows evictions and drains. For a well-known store, it lets a namespace's label"
+        " count.",
         is_exact=True,
     ),
     CUT: Row(
@@ -216,10 +218,11 @@ TABLE: Mapping[str, Row] = {
         " namespace.",
     ),
     IGNORE_RISKS: Row(
-        Effect.INFORMS,
+        Effect.PERMITS,
         ANNOTATIONS,
         "one-replica",
-        "The rules that [`chaosd risks`](risks.md) skips for it.",
+        "The rules that [`chaosd risks`](risks.md) skips for it. `image-gone` or `all` also allows"
+        " the kill of a pod with a [withdrawn image](concepts.md#harm-that-needs-consent).",
     ),
 }
 _SETTINGS = frozenset(TABLE) - {ENABLED}

@@ -61,3 +61,8 @@ def is_path(text: str) -> bool:
     """Whether the text is safe to use as the path in an HTTP request line."""
     is_short = len(text) <= _MAX_PATH_LENGTH
     return is_short and text.startswith("/") and all("!" <= char <= "~" for char in text)
+
+
+def accepts_risk(ignored: list[str], rule: str) -> bool:
+    """Whether the entries of ``chaosd.io/ignore-risks`` accept the risk of a rule."""
+    return not {rule, "all"}.isdisjoint(ignored)

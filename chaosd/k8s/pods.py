@@ -62,6 +62,7 @@ class VolumeMount(Record, frozen=True):
 class Container(Record, frozen=True):
     name: str = ""
     image: str = ""
+    image_pull_policy: str = ""
     command: tuple[str, ...] | None = None
     args: tuple[str, ...] | None = None
     ports: tuple[ContainerPort, ...] | None = None
@@ -127,12 +128,16 @@ class Affinity(Record, frozen=True):
     node_affinity: NodeAffinity | None = None
 
 
+class HostPath(Record, frozen=True):
+    path: str = ""
+
+
 class Volume(Record, frozen=True):
     """A volume of a pod, as far as it may be lost with its node."""
 
     name: str = ""
     empty_dir: dict[str, Any] | None = None
-    host_path: Record | None = None
+    host_path: HostPath | None = None
     persistent_volume_claim: dict[str, Any] | None = None
     ephemeral: Record | None = None
 

@@ -5,6 +5,7 @@ whether a second pod would be a replica. A name is only a hint, so it must never
 kill has shown. The proxies of service meshes are in :mod:`chaosd.k8s.mesh`.
 """
 
+import re
 from collections.abc import Iterator
 from enum import Enum, Flag, auto
 
@@ -41,6 +42,8 @@ class Trait(Flag):
     """The program may listen on the port of a data store, but only forwards to that store."""
     STORE = auto()
     """The program is a data store. A second pod would be a separate store, not a replica."""
+    VOTES = auto()
+    """The program's members may need a majority, as in Raft. Then two can't lose one."""
     KEEPS_STATE = auto()
     """The program keeps state in its pod, unless it is configured not to."""
     MAY_POLL = auto()
@@ -73,6 +76,8 @@ def _each(names: str, role: Role = Role.UNKNOWN, traits: Trait = Trait.NONE) -> 
     """Make a row for each of several programs that differ only in their name."""
     return (Program(name, role, traits) for name in names.split())
 
+
+_VOTING_STORE = Trait.STORE | Trait.VOTES
 
 PROGRAMS = (
     # Proxies in front of an application
@@ -124,28 +129,32 @@ PROGRAMS = (
     Program("reloader", Role.HELPER, Trait.ONLY_METRICS),
     *_each("configmap-reload git-sync vault-agent", Role.HELPER),
     # Data stores. Those that are helpers often run beside an application, as its cache.
-    Program("etcd", traits=Trait.STORE, command="etcd"),
+    Program("etcd", traits=_VOTING_STORE, command="etcd"),
     Program("mariadb", traits=Trait.STORE, command="mariadbd"),
     Program("", Role.HELPER, Trait.STORE, whole_names="memcached", command="memcached"),
-    Program("mongo mongodb", traits=Trait.STORE, command="mongod"),
+    Program("mongo mongodb", traits=_VOTING_STORE, command="mongod"),
     Program("mysql", traits=Trait.STORE, command="mysqld"),
     Program("postgres postgresql", traits=Trait.STORE, command="postgres"),
-    Program("rabbitmq", traits=Trait.STORE, command="rabbitmq-server"),
+    Program("rabbitmq", traits=_VOTING_STORE, command="rabbitmq-server"),
     Program("", Role.HELPER, Trait.STORE, whole_names="redis", command="redis-server"),
     Program("", Role.HELPER, Trait.STORE, whole_names="valkey", command="valkey-server"),
     *_each(
-        """activemq cassandra clickhouse cockroach couchbase couchdb dragonfly elasticsearch
-        influxdb kafka keydb minio mssql nats neo4j opensearch percona pgvector postgis qdrant
-        redpanda scylla solr timescaledb zookeeper""",
+        """activemq cassandra clickhouse couchbase couchdb dragonfly influxdb keydb mssql percona
+        pgvector postgis scylla solr timescaledb""",
         traits=Trait.STORE,
     ),
-    # Other programs of which a second pod may be no replica
     *_each(
-        """alertmanager all-in-one azurite chroma consul database db elasticmq emqx ghost gitea
-        gitlab grafana jaeger jenkins jupyterhub keycloak localstack loki mailhog mailpit
-        meilisearch milvus mosquitto nextcloud nexus3 prometheus pushgateway registry s3mock
-        sonarqube tempo typesense vault victoria-metrics weaviate wiremock wordpress zeppelin
-        zipkin""",
+        """cockroach cockroachdb elasticsearch kafka minio nats neo4j opensearch qdrant redpanda
+        zookeeper""",
+        traits=_VOTING_STORE,
+    ),
+    # Other programs of which a second pod may be no replica
+    *_each("consul openbao typesense vault weaviate", traits=Trait.KEEPS_STATE | Trait.VOTES),
+    *_each(
+        """alertmanager all-in-one azurite chroma database db elasticmq emqx ghost gitea gitlab
+        grafana jaeger jenkins jupyterhub keycloak localstack loki mailhog mailpit meilisearch
+        milvus mosquitto nextcloud nexus3 prometheus pushgateway registry s3mock sonarqube tempo
+        victoria-metrics wiremock wordpress zeppelin zipkin""",
         traits=Trait.KEEPS_STATE,
     ),
     *_each("jmeter k6 loadgen loadgenerator locust", traits=Trait.GENERATES_LOAD),
@@ -212,6 +221,20 @@ def names_with(trait: Trait) -> frozenset[str]:
 _STORES = names_with(Trait.STORE)
 _EDITIONS = frozenset({"server", "stack", "community", "ce", "oss", "ha", "native", "cluster"})
 STORE_COMMANDS = frozenset(row.command for row in PROGRAMS if Trait.STORE in row.traits)
+
+
+def name_product(image: str) -> str:
+    """Name the program in an image such as ``confluentinc/cp-kafka:8`` or ``mssql/server``.
+
+    That is its last word, apart from editions and versions. So ``kafka-ui`` is a ``ui``.
+    """
+    words = re.split("[/-]", re.sub(":[^/]*$", "", image.partition("@")[0]))
+    return next((it for it in reversed(words) if not (it in _EDITIONS or it.isdigit())), "")
+
+
+def name_store_of_command(program: str) -> str | None:
+    """Name the store whose server has this executable; None if there is none."""
+    return next((row.all_names[0] for row in PROGRAMS if row.command == program), None)
 
 
 def is_store_image(name: str) -> bool:

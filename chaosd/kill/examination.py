@@ -27,6 +27,7 @@ _OF_SETUP = frozenset(
         Code.OUTAGE_NOT_ALLOWED, Code.LOCAL_STORAGE, Code.NOTHING_TO_MOVE, Code.NEEDS_SWITCHOVER,
         Code.CONTROL_PLANE, Code.MIN_NODES, Code.LAST_OF_ZONE, Code.NO_PROVIDER,
         Code.LOOKS_LIKE_ETCD, Code.ETCD_FEW_VOTERS, Code.ETCD_DATA, Code.ETCD_CONTROL_PLANE,
+        Code.IMAGE_WITHDRAWN,
     }
 )  # fmt: skip
 """The reasons that waiting doesn't end, if the candidate is at rest."""

@@ -131,6 +131,8 @@ class CheckCause(OpenEnum):
     """The owner's path also fails without a kill, and that may hide or explain the failures."""
     NODE_LOCAL = "nodeLocal"
     """The check failed because a node-local Service had no pod on the victim's node."""
+    PINNED = "pinned"
+    """The check failed because the Service selects the victim by its name or index."""
     BEYOND_SHARE = "beyondShare"
     """Until Kubernetes noticed a dead node, more tries failed than that node's pods explain."""
     UNNOTICED = "unnoticed"
@@ -143,6 +145,8 @@ class Routing(OpenEnum):
     LISTS_UNREADY = "publishNotReadyAddresses"
     NODE_LOCAL = "internalTrafficPolicy"
     SESSIONS = "sessionAffinity"
+    PINNED = "selector"
+    """It selects one of the workload's pods by name or index, which needn't be the victim."""
 
 
 class ServiceCheck(Struct, frozen=True, omit_defaults=True):

@@ -23,11 +23,11 @@ from chaosd.reasons import Code, Reason, Reasons
 from chaosd.refusals import is_never_meant
 from chaosd.review.candidate_checks import CandidateChecks
 from chaosd.review.track_record import TrackRecord, TrackRecords
-from chaosd.victims.consent import may_need_consent
+from chaosd.victims.consent import is_likely_to_need_consent
 from chaosd.victims.target import Candidate, Examined, Scope, Target
 
 _MAX_EXAMINED = 300
-"""Of the candidates that may need consent, and again of the others. Each costs several requests."""
+"""Of the candidates likely to need consent, and again of the others. Each costs requests."""
 _MAX_SECONDS = 30.0
 _UNDECIDED = (Code.NOT_CHECKED_HERE, Code.TOO_SLOW)
 """Only chaosd's pod can tell, or a witness was not read."""
@@ -79,12 +79,14 @@ class Preview:
     def examine_best(self, workload: Candidate) -> Examined:
         """Examine a workload's victims until one may be killed. Otherwise return the closest."""
         refused = []
-        for victim in self.target.victims(self.scope, workload):
+        victims = self.target.victims(self.scope, workload)
+        for victim in victims:
             examined = (
                 Examined(victim.reasons) if victim.reasons else self.examine(workload, victim)
             )
             if not examined.reasons:
-                return examined
+                spared = {other.key: other.reasons for other in victims if other.reasons}
+                return replace(examined, staying=examined.staying or spared)
             refused.append(examined)
         if not refused:  # a plug-in's candidate may have no victim
             return Examined((Reason(Code.GONE, "it has no victims"),))
@@ -131,7 +133,7 @@ class CandidatePreviews:
         self._ledger = Ledger()
         with suppress(LedgerUnusable, CallFailed):  # as before the first start
             self._ledger = store.newest().ledger
-        self._examined = Counter[bool]()  # by whether they may need consent
+        self._examined = Counter[bool]()  # by whether they are likely to need consent
         self._seconds = 0.0
 
     def read(self, scope: Scope, target: Target) -> Iterator[Candidate]:
@@ -156,7 +158,7 @@ class CandidatePreviews:
 
     def _examine(self, preview: Preview, candidate: Candidate) -> Candidate:
         """Add what its victims have against it, unless that is needless or too costly."""
-        group = may_need_consent(preview.scope.policy, candidate.workload)
+        group = is_likely_to_need_consent(preview.scope.policy, candidate.workload)
         is_spent = self._examined[group] >= _MAX_EXAMINED or self._seconds > _MAX_SECONDS
         if is_spent or is_lasting(candidate.reasons):
             return candidate

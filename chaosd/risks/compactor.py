@@ -8,12 +8,13 @@ from typing import Any, cast
 from msgspec import structs
 
 from chaosd.k8s.default_container import DEFAULT_CONTAINER
+from chaosd.k8s.images import NEVER_PULL
 from chaosd.k8s.mesh import INJECTION_KEYS
 from chaosd.k8s.meta import Condition, Object, ObjectMeta, find_condition
 from chaosd.k8s.pods import MIRROR_ANNOTATION
 from chaosd.k8s.workloads import TemplateMeta
 from chaosd.risks.objects import ListedPod, ListedPodStatus, Service, Workload
-from chaosd.risks.pod_template import NEVER_PULL, Container, Mount, Template
+from chaosd.risks.pod_template import Container, Mount, Template
 from chaosd.risks.ports import is_stock_web_server, may_configure_web_server
 from chaosd.risks.traits import TELLING_KEYS, is_data_mount, is_telling_variable
 

@@ -14,7 +14,6 @@ from chaosd.k8s.workloads import TemplateMeta
 
 REQUIRED = pods.REQUIRED
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
-NEVER_PULL = "Never"
 _SIDECAR = "Always"
 _TRACER = re.compile(r"-with-(?:jaeger|zipkin|tempo|prometheus)\b")
 """That names a client library. An image ``-with-redis`` may really run the server."""

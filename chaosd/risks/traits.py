@@ -9,10 +9,11 @@ from functools import lru_cache
 from itertools import pairwise, takewhile
 
 from chaosd.k8s import pods
+from chaosd.k8s.data import NODE_SERVICES
 from chaosd.k8s.mesh import find_mesh
 from chaosd.k8s.meta import Object
 from chaosd.k8s.owner_keys import IGNORE_RISKS, read_written
-from chaosd.k8s.owner_values import parse_list
+from chaosd.k8s.owner_values import accepts_risk, parse_list
 from chaosd.k8s.programs import PROGRAMS, STORE_COMMANDS, Role, Trait, is_store_image, names_with
 from chaosd.k8s.roles import role_of
 from chaosd.k8s.workers import find_job_runner, find_scheduler, find_worker_hint
@@ -52,11 +53,6 @@ _STORE_VARIABLES = frozenset(
 """Settings of a store's server, which its clients have no use for."""
 _STORE_PROXIES = names_with(Trait.KEEPS_NO_DATA)
 _EMBEDDED_DATABASE = re.compile(r"\A(?:sqlite|jdbc:(?:h2:(?!tcp|ssl)|sqlite:))|\.sqlite3?\Z", re.I)
-_NODE_SERVICES = re.compile(
-    r"/(?:etc/(?:localtime|timezone|ssl|pki|ca-certificates)|usr/share/(?:zoneinfo|ca-certificates)"
-    r"|lib/modules|proc|sys|(?:var/)?run|var/log)(?:/.*)?"
-)
-"""Host paths that are alike on every node, and so are no data of the pod."""
 _DATA_PATH = re.compile(
     r"(?!/var/lib/istio/)"
     r"(?:.*/(?:data|db|uploads)/?|/(?:data|bitnami|var/opt)/.+|/var/lib/(?!nginx).+)"
@@ -122,7 +118,7 @@ def ignored_rules(item: Object) -> list[str]:
 
 def is_ignored(item: Object, rule: str) -> bool:
     """Whether an object's annotation accepts the risk of this rule."""
-    return not {rule, "all"}.isdisjoint(ignored_rules(item))
+    return accepts_risk(ignored_rules(item), rule)
 
 
 def is_cloud_managed(item: Object) -> bool:
@@ -143,7 +139,7 @@ def has_shared_disk(spec: TemplateSpec) -> bool:
 def node_data(spec: TemplateSpec) -> str | None:
     """The path of a hostPath volume whose content another node may not have."""
     for volume in spec.volumes or ():
-        if volume.host_path is not None and not _NODE_SERVICES.fullmatch(volume.host_path.path):
+        if volume.host_path is not None and not NODE_SERVICES.fullmatch(volume.host_path.path):
             return volume.host_path.path
     return None
 

@@ -9,12 +9,12 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.actions import Effect
+from chaosd.actions import facts_of
 from chaosd.api_client.cluster import FENCED
 from chaosd.api_client.nesting import without_deep_values
 from chaosd.api_client.resources import WORKLOADS
 from chaosd.calls import Conflict, Invalid, NotFound
-from chaosd.config.model import BudgetMode, Policy
+from chaosd.config.model import Action, BudgetMode, Policy
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.ledger.ledger import NOT_SENT, Intent, Step, StepAction, StepState, Victim
 from chaosd.reasons import Code, Reason
@@ -104,7 +104,7 @@ class ChangedWorkloads(PodTarget):
         if reasons:
             return Examined(tuple(dict.fromkeys(reasons)))
         # Whatever changes, its controller may stop each pod, and later make a new one.
-        hit = Hit(workload, pods, Effect.STOPS_GRACEFULLY, is_replaced=True, asks_witness=False)
+        hit = replace(Hit.of(facts_of(Action.EVICT), policy, workload, pods), asks_witness=False)
         if harms := foresee_harms(scope, [hit], (), {}):
             return Examined(harms)
         manifest = self._reads.manifest(key)

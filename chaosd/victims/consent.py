@@ -15,7 +15,7 @@ import msgspec
 from chaosd.actions import Effect, facts_of_policy, list_effects, skips_drain
 from chaosd.config.model import Action, Policy, TargetKind
 from chaosd.history.revision import FullTemplateSpec
-from chaosd.k8s.data import has_data_in_pod, is_stateful_set, keeps_data
+from chaosd.k8s.data import has_data_in_pod, is_known_store, is_stateful_set, keeps_data
 from chaosd.k8s.meta import ObjectMeta, WorkloadKey
 from chaosd.k8s.owner_keys import ACTIONS, ALLOW_DATA_LOSS, ALLOW_OUTAGE, has_consent, read_key
 from chaosd.k8s.owner_values import parse_list
@@ -27,6 +27,7 @@ from chaosd.text import listed
 from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.hit import Hit
 from chaosd.victims.target import Scope
+from chaosd.victims.withdrawn_images import withdrawn_image_reasons
 from chaosd.victims.witness.claims import named_witness
 
 CONSENT_CODES = frozenset(
@@ -34,6 +35,7 @@ CONSENT_CODES = frozenset(
         Code.OUTAGE_NOT_ALLOWED,
         Code.DATA_LOSS_NOT_ALLOWED,
         Code.JOB_LOSS_NOT_ALLOWED,
+        Code.IMAGE_WITHDRAWN,
         Code.ETCD_UNDECLARED,
     }
 )
@@ -42,56 +44,73 @@ NO_SERVICE = "no Service selects its pods"
 """The commonest sign of a worker."""
 _CONSENT_TO_LOST_JOBS = {Effect.STOPS_ABRUPTLY: Action.CRASH, Effect.HANGS: Action.FREEZE}
 """The action that a worker's own list must name. A pod that is cut off can still finish a job."""
-_GIVE_TIME = "remove gracePeriodSeconds from the policy"
-_ERASED = (
-    "replacing a pod would erase the data that {} in it: add a PersistentVolumeClaim. Without one,"
-    " that"
-)
-_MAX_WORKERS_NAMED = 3
+_MAX_WORKLOADS_NAMED = 3
 
 
 def foresee_harms(
     scope: Scope, hits: Sequence[Hit], witnessed: Container[str], workers: Mapping[str, str]
 ) -> Reasons:
-    """Return a reason for each loss of data or jobs that the hits could cause without consent.
+    """Return a reason for each harm that the hits could cause without consent.
 
     ``witnessed`` has the keys of the workloads whose witness is asked instead. ``workers`` says,
     by key, why a workload is a worker. It needs only those that :func:`may_lose_jobs`.
     """
-    policy = scope.policy
-    cause = facts_of_policy(policy).nouns[0]
-    erased, hurried, interrupted = list[str](), list[str](), list[str]()
+    with_data: dict[str, set[str]] = {}
     jobs = []
     for hit in hits:
-        key = hit.workload.key
+        key = str(hit.workload.key)
         if _is_guarded(scope, hit, witnessed):
             continue
-        if str(key) in workers and may_lose_jobs(scope, hit, witnessed):
-            jobs.append(_job_loss_reason(policy, hit, workers[str(key)]))
-        if _allows(hit.workload, ALLOW_DATA_LOSS):
-            continue
-        # Elsewhere, what goes with a pod spares only its node: see `has_own_data`.
-        is_erased = is_stateful_set(key) and any(
-            has_own_data(key, hit.workload, it) for it in hit.pods
-        )
-        if hit.is_replaced and is_erased:
-            erased.append(str(key))
-        elif hit.is_abrupt and keeps_data(key, hit.pods):
-            (hurried if hit.is_hurried else interrupted).append(str(key))
+        if key in workers and may_lose_jobs(scope, hit, witnessed):
+            jobs.append(_job_loss_reason(scope.policy, hit, workers[key]))
+        if not _allows(hit.workload, ALLOW_DATA_LOSS) and (text := _describe_data_loss(scope, hit)):
+            with_data.setdefault(text, set()).add(key)
     other_way = ", or a witness" if all(hit.asks_witness for hit in hits) else ""
-    data = [
-        _data_loss_reason(sorted(set(names)), text, other_way)
-        for names, text in (
-            (erased, _ERASED),
-            (
-                hurried,
-                f"a shortened grace period could lose data that {{}}: {_GIVE_TIME}. A shorter one",
-            ),
-            (interrupted, f"a {cause} could lose data that {{}}, which"),
+    data = (_data_loss_reason(sorted(keys), text, other_way) for text, keys in with_data.items())
+    images = [reason for hit in hits for reason in withdrawn_image_reasons(hit)]
+    return (*data, *jobs[:_MAX_WORKLOADS_NAMED], *images[:_MAX_WORKLOADS_NAMED])
+
+
+def _describe_data_loss(scope: Scope, hit: Hit) -> str | None:
+    """Say how a hit could lose data, as :func:`_data_loss_reason` needs it; None if it can't."""
+    key = hit.workload.key
+    # Elsewhere, what goes with a pod spares only its node: see `has_own_data`.
+    is_replaced = hit.is_replaced and is_stateful_set(key)
+    if is_replaced and any(has_own_data(key, hit.workload, pod) for pod in hit.pods):
+        return (
+            "a new pod could lack the data that {} in the old one or on its node: add a"
+            " PersistentVolumeClaim. Without one, replacing a pod"
         )
-        if names
-    ]
-    return (*data, *jobs[:_MAX_WORKERS_NAMED])
+    if hit.is_hurried and keeps_data(key, hit.pods):
+        way_out = _describe_more_time(scope.policy)
+        return f"a short grace period could lose data that {{}}: {way_out}. A short one"
+    if hit.is_abrupt and keeps_data(key, hit.pods):
+        return f"a {facts_of_policy(scope.policy).nouns[0]} could lose data that {{}}, which"
+    if _is_store_without_label(scope, hit):
+        opt_in = scope.configuration.opt_in
+        return (
+            "{} data as a well-known store, which a namespace's label doesn't cover: label the"
+            f" workload itself with {opt_in.label}={opt_in.value}. Without that, a kill"
+        )
+    return None
+
+
+def _is_store_without_label(scope: Scope, hit: Hit) -> bool:
+    """Whether nobody has singled out a store, whose lost writes chaosd wouldn't see."""
+    if scope.policy.target is TargetKind.NODE:  # a node's opt-in covers all its pods
+        return False
+    label, value = scope.configuration.opt_in.label, scope.configuration.opt_in.value
+    return hit.workload.labels.get(label) != value and any(
+        pod.labels.get(label) != value and is_known_store(hit.workload.key, pod)
+        for pod in hit.victims
+    )
+
+
+def _describe_more_time(policy: Policy) -> str:
+    """Say how a pod that is hurried would get time to stop."""
+    if policy.grace_period_seconds is None:
+        return "raise its terminationGracePeriodSeconds from 0"
+    return "remove gracePeriodSeconds from the policy"
 
 
 def has_own_data(key: WorkloadKey, workload: Workload | None, pod: Pod) -> bool:
@@ -107,7 +126,10 @@ def has_own_data(key: WorkloadKey, workload: Workload | None, pod: Pod) -> bool:
         mount.name for it in containers if it.name not in own for mount in it.volume_mounts or ()
     }
     # That the template lacks a volume isn't enough: the pod may be from an older one.
-    return has_data_in_pod(key, pod, of_sidecars - {it.get("name") for it in spec.volumes or ()})
+    harmless = of_sidecars - {it.get("name") for it in spec.volumes or ()}
+    if spec.node_name:  # each new pod starts on the same node
+        harmless.update(pod.host_paths)
+    return has_data_in_pod(key, pod, harmless)
 
 
 def may_lose_jobs(scope: Scope, hit: Hit, witnessed: Container[str]) -> bool:
@@ -135,7 +157,7 @@ def _job_loss_reason(policy: Policy, hit: Hit, sign: str) -> Reason:
     action = _CONSENT_TO_LOST_JOBS[hit.effect]
     way_out = f", so to {verb(policy.action).do} it,"
     if hit.is_hurried:
-        way_out = f" in a shortened grace period: {_GIVE_TIME}. For a shorter one,"
+        way_out = f" in a short grace period: {_describe_more_time(policy)}. For a short one,"
     elif hit.dies_with_node and skips_drain(policy):
         way_out = " with its node: remove pdb: bypass, so that a drain comes first. Without one,"
     elif hit.dies_with_node:
@@ -206,11 +228,16 @@ def may_stop_abruptly(policy: Policy) -> bool:
     return policy.target is TargetKind.POD and list_effects(policy) != {Effect.STOPS_GRACEFULLY}
 
 
-def may_need_consent(policy: Policy, workload: WorkloadKey) -> bool:
-    """Whether a policy could do any harm to a candidate that needs consent."""
-    if policy.target is TargetKind.POD:  # a graceful eviction can only erase a StatefulSet's data
+def may_need_consent(policy: Policy) -> bool:
+    """Whether a policy could do any harm that needs consent."""
+    return policy.target in (TargetKind.POD, TargetKind.NODE, TargetKind.CONTROL_PLANE)
+
+
+def is_likely_to_need_consent(policy: Policy, workload: WorkloadKey) -> bool:
+    """Whether to examine a candidate first. A graceful eviction harms few but StatefulSets."""
+    if policy.target is TargetKind.POD:
         return may_stop_abruptly(policy) or is_stateful_set(workload)
-    return policy.target in (TargetKind.NODE, TargetKind.CONTROL_PLANE)
+    return may_need_consent(policy)
 
 
 def _allows(workload: Workload | None, key: str) -> bool:

@@ -19,6 +19,7 @@ class Hit(Struct, frozen=True):
     workload: Workload
     pods: Sequence[Pod]
     """Those of its pods that were read."""
+    victims: Sequence[Pod]
     effect: Effect
     is_replaced: bool
     """Whether new pods may take their places, without what the old ones have on their nodes."""
@@ -36,9 +37,9 @@ class Hit(Struct, frozen=True):
     ) -> Hit:
         """Describe what a step with these ``facts`` does to its victims, under a policy."""
         effect = facts.effect or Effect.STOPS_ABRUPTLY
-        if facts.is_graceful and any(cuts_grace_period(policy, it.grace_seconds) for it in victims):
+        if facts.is_graceful and any(_is_hurried(policy, pod) for pod in victims):
             effect = Effect.STOPS_ABRUPTLY
-        return cls(workload, victims, effect, not facts.keeps_pod, facts.stops_machine)
+        return cls(workload, victims, victims, effect, not facts.keeps_pod, facts.stops_machine)
 
     @property
     def is_abrupt(self) -> bool:
@@ -47,5 +48,12 @@ class Hit(Struct, frozen=True):
 
     @property
     def is_hurried(self) -> bool:
-        """Whether only the policy's ``gracePeriodSeconds`` makes it abrupt."""
+        """Whether only a lack of grace period makes it abrupt."""
         return self.is_abrupt and self.is_replaced and not self.dies_with_node
+
+
+def _is_hurried(policy: Policy, pod: Pod) -> bool:
+    """Whether an evicted pod gets less time to stop than it asks for, or none at all."""
+    if policy.grace_period_seconds is None:
+        return pod.grace_seconds <= 0
+    return cuts_grace_period(policy, pod.grace_seconds)

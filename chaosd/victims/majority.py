@@ -1,11 +1,16 @@
 """Whether a StatefulSet keeps a majority of its pods, and its owner's consent if not. Pure.
 
-Its pods may vote, as in Raft, and nothing in Kubernetes says whether they do. A budget is no
-consent: ``maxUnavailable: 50%`` is rounded up, and lets two of three pods go.
+Its pods may vote, as in Raft, and nothing in Kubernetes says whether they do. Those of some
+well-known stores do, whatever their kind. A budget is no consent: ``maxUnavailable: 50%`` is
+rounded up, and lets two of three pods go.
 """
 
+from collections.abc import Sequence
+
 from chaosd.k8s import owner_keys
+from chaosd.k8s.data import is_voting_store
 from chaosd.k8s.owner_keys import ALLOW_OUTAGE
+from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.reasons import Code, Reason
 
@@ -18,18 +23,23 @@ def has_consent(workload: Workload) -> bool:
     return owner_keys.has_consent(workload, ALLOW_OUTAGE)
 
 
-def pods_to_keep(workload: Workload) -> int:
-    """How many Ready pods ``workload`` needs for its majority, or 0. One pod may always go."""
+def pods_to_keep(workload: Workload, pods: Sequence[Pod]) -> int:
+    """How many Ready pods ``workload`` needs for its majority, or 0. ``pods`` are some of its."""
     desired = workload.desired or 0
-    if workload.kind != STATEFUL_SET or has_consent(workload):
+    votes = any(is_voting_store(workload.key, pod) for pod in pods[:1])
+    # Most pairs are a primary and its follower. To lose the only pod is an outage, with its rules.
+    fewest_voters = 2 if votes else 3
+    if not (votes or workload.kind == STATEFUL_SET) or has_consent(workload):
         return 0
-    return max(0, min(desired - 1, desired // 2 + 1))
+    return desired // 2 + 1 if desired >= fewest_voters else max(0, desired - 1)
 
 
-def majority_reason(workload: Workload, left: int) -> Reason | None:
+def majority_reason(workload: Workload, pods: Sequence[Pod], left: int) -> Reason | None:
     """Why ``workload`` may not go down to ``left`` Ready pods, or None."""
     left = max(left, 0)
-    if left >= pods_to_keep(workload):
+    needed = pods_to_keep(workload, pods)
+    if left >= needed:
         return None
-    kept = f"StatefulSet {workload.name} would keep {left} of {workload.desired} pods"
-    return Reason(Code.OUTAGE_NOT_ALLOWED, f"{kept} and lose its majority, which needs {CONSENT}")
+    kept = f"{workload.key.kind} {workload.name} would keep {left} of {workload.desired} pods"
+    way_out = ": run a third member. With two, a kill" if needed == workload.desired else ", which"
+    return Reason(Code.OUTAGE_NOT_ALLOWED, f"{kept} and lose its majority{way_out} needs {CONSENT}")

@@ -236,7 +236,11 @@ TABLE = (
         "own", "pods", "get", "seeing whether chaosd is in a mesh (shutdownProbe)", *_MEASURED
     ),
     _optional(
-        "victims", SERVICES.full_name, "list", "finding the witness of a workload", *_WITNESSED
+        "victims",
+        SERVICES.full_name,
+        "list",
+        "finding a workload's witness, and sparing a pod that a Service selects by name",
+        *_WITNESSED,
     ),
     *(
         _optional("read", resource, "list", "finding the addresses of a dependency", "cut")

@@ -12,10 +12,13 @@ from collections.abc import Container, Mapping, Sequence
 
 from chaosd.actions import facts_of_policy
 from chaosd.api_client.cluster import ClusterClient
+from chaosd.calls import Forbidden
 from chaosd.k8s.nodes import Node
+from chaosd.k8s.pinned import Selecting, find_pins, may_be_pinned
 from chaosd.k8s.pods import Pod
 from chaosd.reasons import Code, Reason, Reasons
-from chaosd.victims.majority import majority_reason, pods_to_keep
+from chaosd.text import listed
+from chaosd.victims.majority import CONSENT, has_consent, majority_reason, pods_to_keep
 from chaosd.victims.tainted_nodes import TaintedNodes
 from chaosd.victims.target import Scope
 from chaosd.victims.workloads import WorkloadPods
@@ -57,8 +60,8 @@ def broken_pod_reasons(scope: Scope, workloads: Sequence[WorkloadPods], victim_u
 class OutageCheck:
     """Says why a workload needs the pods with some UIDs. Its methods raise CallFailed.
 
-    It reads each node at most once, so it serves one decision. The other arguments are those of
-    :class:`TaintedNodes`.
+    It reads each node and each namespace's Services at most once, so it serves one decision. The
+    other arguments are those of :class:`TaintedNodes`.
     """
 
     def __init__(
@@ -70,7 +73,9 @@ class OutageCheck:
         is_draw: bool = False,
         known: Mapping[str, Node] = frozendict(),
     ) -> None:
+        self._reads = reads
         self._scope = scope
+        self._services: dict[str, list[Selecting]] = {}
         self._nodes = TaintedNodes(reads, scope, drained, is_draw=is_draw, known=known)
 
     def one_pod_reasons(
@@ -108,8 +113,30 @@ class OutageCheck:
         if not others:
             return if_none_left or (Reason(Code.LAST_SERVING_POD, f"no other pod of {key} serves"),)
         _, threat = self._nodes.count_kept(others, needed=1)
-        detail = f"chaosd found no other pod of {key} to rely on: {threat}"
-        return (Reason(Code.LAST_SERVING_POD, detail),) if threat else ()
+        if threat:
+            detail = f"chaosd found no other pod of {key} to rely on: {threat}"
+            return (Reason(Code.LAST_SERVING_POD, detail),)
+        return self.pinned_reasons(members, uids)
+
+    def pinned_reasons(self, members: WorkloadPods, uids: Container[str]) -> Reasons:
+        """Why one of these pods is the last of a Service, though not of its workload."""
+        return tuple(reason for uid, reason in self.find_pinned(members).items() if uid in uids)[:1]
+
+    def find_pinned(self, members: WorkloadPods) -> dict[str, Reason]:
+        """Return a reason for each pod that a Service is pinned to, by its UID."""
+        if has_consent(members.workload) or not any(map(may_be_pinned, members.pods)):
+            return {}
+        pins = find_pins(self._read_services(members.workload.namespace), members.pods)
+        return {it.uid: _pinned_reason(it, pins[it.uid]) for it in members.pods if it.uid in pins}
+
+    def _read_services(self, namespace: str) -> list[Selecting]:
+        if namespace not in self._services:
+            try:
+                services = self._reads.services(namespace)
+                self._services[namespace] = [(it.name, it.spec.selector or {}) for it in services]
+            except Forbidden:  # the permission is optional, and `check --cluster` says its use
+                self._services[namespace] = []
+        return self._services[namespace]
 
     def majority_reasons(
         self, members: WorkloadPods, uids: Container[str], later: int = 0
@@ -117,10 +144,18 @@ class OutageCheck:
         """Why too few pods would be left to vote, if ``later`` more go. Siblings have no vote."""
         workload = members.workload
         others = list_serving(self._scope, members, uids)
-        if no_majority := majority_reason(workload, len(others) - later):
+        if no_majority := majority_reason(workload, members.pods, len(others) - later):
             return (no_majority,)
         # The pods that go later still count here. Each of those steps is checked in its turn.
-        kept, threat = self._nodes.count_kept(others, pods_to_keep(workload))
-        if threat and (no_majority := majority_reason(workload, kept)):
+        kept, threat = self._nodes.count_kept(others, pods_to_keep(workload, members.pods))
+        if threat and (no_majority := majority_reason(workload, members.pods, kept)):
             return (Reason(no_majority.code, f"{threat}. Without it, {no_majority.detail}"),)
         return ()
+
+
+def _pinned_reason(pod: Pod, services: Sequence[str]) -> Reason:
+    detail = (
+        f"{pod} is the only pod of Service {listed(services)}, which selects it by name or index:"
+        f" select by a role label that fails over. Without that, its kill needs {CONSENT}"
+    )
+    return Reason(Code.OUTAGE_NOT_ALLOWED, detail)

@@ -161,7 +161,8 @@ class Examined(Struct, frozen=True):
     chosen: Mapping[str, str] = field(default_factory=dict)
     """The UIDs of the pods that a partial drain moves, by workload key."""
     staying: Mapping[str, Reasons] = field(default_factory=dict)
-    """Why a partial drain leaves each other pod, by ``namespace/name``, also if none moves."""
+    """Why a partial drain leaves each other pod, by ``namespace/name``, also if none moves. A
+    preview of a workload has the pods that may not be its victim here."""
     node_pods: NodePods | None = None
     """The pods of a node that chaosd watches; None for other victims."""
     sudden_loss: SuddenLoss | None = None

@@ -9,7 +9,7 @@ import pytest
 
 from chaosd.evidence.assessment import assess_intent
 from chaosd.ledger.ledger import Result
-from chaosd.ledger.shown import Method, Served
+from chaosd.ledger.shown import CheckCause, Method, Served
 from chaosd.sandbox import elections
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.listener import Listener
@@ -37,6 +37,7 @@ from tests.support.sandbox import Denial, Rule
 from tests.support.scenes.partial_drains import on_n1
 
 pytestmark = [pytest.mark.realtime, linux_only]
+POD_NAME = "statefulset.kubernetes.io/pod-name"
 
 
 @pytest.mark.parametrize(
@@ -292,6 +293,23 @@ def test_an_outage_shows_although_the_service_publishes_unready_pods(tmp_path: P
 
     kills = Kills(tmp_path, fill, EVICT.replace("evict", "crash"))
     assert kills.first(lambda check: check.served is Served.NO).checks[WEB].seconds >= 3
+
+
+def test_the_eviction_of_a_pinned_pod_fails_at_the_service_that_it_empties(tmp_path: Path) -> None:
+    def fill(cluster: Cluster) -> None:
+        notes = TO_OUTAGE | PATH | {"chaosd.io/check-service": "db:http"}
+        options = {"container": {"ports": [HTTP], **PROBED, **PRE_STOP}, "start_seconds": 6}
+        scenarios.stateful_set(cluster, "shop", "db", 3, opt_in=True, annotations=notes, **options)
+        scenarios.settle(cluster)
+        scenarios.service(cluster, "shop", "db")
+        scenarios.service(cluster, "shop", "db-writes", selector={POD_NAME: "db-0"})
+        for name in ("db-1", "db-2"):  # so that they aren't drawn
+            with cluster.edit("pods", "shop", name) as pod:
+                pod["metadata"]["annotations"]["karpenter.sh/do-not-disrupt"] = "true"
+
+    shown = Kills(tmp_path, fill, EVICT).first(lambda check: check.served is Served.NO)
+    (check,) = shown.checks.values()
+    assert (check.service, check.cause) == ("db-writes", CheckCause.PINNED)
 
 
 def test_a_frozen_leader_that_loses_its_role_has_left_its_service(tmp_path: Path) -> None:

@@ -107,6 +107,13 @@ def test_a_port_speaks_what_its_probes_speak(probes, protocol) -> None:
     assert choose_serving(pod(**probes), [part], [service]).protocol == protocol
 
 
+@pytest.mark.parametrize(("pinned_uid", "service"), [("1", "z"), ("2", "a")])
+def test_a_service_that_is_pinned_to_the_victim_comes_first(pinned_uid: str, service: str) -> None:
+    services, slices = zip(exposed("a", "http"), exposed("z", "http", pinned_uid), strict=True)
+    served = choose_serving(pod(), slices, services, pins={pinned_uid: ["z"]})
+    assert (served.service, served.is_dedicated(3), served.has_pins) == (service, False, True)
+
+
 def test_only_a_few_unchecked_ports_are_kept() -> None:
     ports = " ".join(f"http-{number}" for number in range(50))
     assert len(chosen(exposed("web", ports)).other_ports) == MAX_UNCHECKED

@@ -5,7 +5,7 @@ from datetime import timedelta
 
 import pytest
 
-from chaosd.config.model import Action, BudgetMode, Policy
+from chaosd.config.model import Action, BudgetMode, Policy, Select
 from chaosd.config.take import Take
 from chaosd.k8s.owner_keys import ALLOW_OUTAGE
 from chaosd.reasons import Code
@@ -24,17 +24,22 @@ SLOW = Timings(schedule=(0, 0), start=(20, 20), stop=(2, 2))
 TWO = policy(take=Take(2))
 DRILL = policy(pdb=BudgetMode.EXERCISE)
 DRAIN = drains()
+OF_OPERATOR = Select(kinds=("Ensemble",), min_age=timedelta(0))
+PAIR = "postgres:17"
+"""A primary and its follower, which don't vote."""
 REBOOT = drains(action=Action.REBOOT, pdb=BudgetMode.BYPASS)
 
 
-def nats(replicas: int, allowed: int | None = None, on_n1: int = 0) -> Callable[[Cluster], None]:
+def nats(
+    replicas: int, allowed: int | None = None, on_n1: int = 0, image: str = "nats:2"
+) -> Callable[[Cluster], None]:
     """A StatefulSet of whose pods a budget lets ``allowed`` go. The first ``on_n1`` run on n1."""
 
     def fill(cluster: Cluster) -> None:
         cordon(cluster)
         scenarios.node(cluster, "n1", opt_in=True)
         scenarios.stateful_set(
-            cluster, "shop", "nats", on_n1, opt_in=True, annotations=TO_LOST_DATA
+            cluster, "shop", "nats", on_n1, opt_in=True, annotations=TO_LOST_DATA, image=image
         )
         scenarios.settle(cluster)
         cordon(cluster, "n1")
@@ -90,9 +95,11 @@ def test_the_majority_goes_only_with_consent(
     [
         (TWO, nats(5), 2),
         (DRILL, nats(5, allowed=2), 2),
-        (DRILL, nats(2, allowed=1), 1),
-        (policy(take=Take(50, is_percent=True)), nats(2), 1),
-        (DRAIN, nats(2, on_n1=1), 1),
+        (DRILL, nats(2, allowed=1, image=PAIR), 1),
+        (policy(take=Take(50, is_percent=True)), nats(2, image=PAIR), 1),
+        (DRAIN, nats(2, on_n1=1, image=PAIR), 1),
+        (policy(), nats(2, image=PAIR), 1),
+        (policy(), nats(3), 1),
         (DRAIN, nats(3, allowed=1, on_n1=2), 1),
     ],
 )
@@ -103,6 +110,43 @@ def test_one_pod_at_a_time_or_a_minority_needs_no_consent(
     scene.leader().attempt(policy=taking.name)
     scene.run(5)
     assert len(scene.victims()) == taken
+
+
+@pytest.mark.parametrize("taking", [policy(), policy(take=Take(1)), DRILL, DRAIN])
+@pytest.mark.parametrize("image", ["zookeeper:3.9", "confluentinc/cp-kafka:8", "hashicorp/consul"])
+def test_a_voting_store_of_two_loses_a_member_only_with_consent(taking: Policy, image: str) -> None:
+    scene = scene_of(taking, nats(2, allowed=1, on_n1=1, image=image))
+    process = scene.leader()
+    assert "run a third member" in str(process.attempt(policy=taking.name).reasons)
+    assert scene.victims() == []
+    annotate(scene, "true")
+    scene.run(1)
+    process.attempt(policy=taking.name)
+    scene.run(5)
+    assert len(scene.victims()) == 1
+
+
+@pytest.mark.parametrize("members", [2, 3])
+@pytest.mark.parametrize("taking", [policy(select=OF_OPERATOR), DRAIN], ids=["evict", "drain"])
+def test_an_operators_voting_store_keeps_its_majority(taking: Policy, members: int) -> None:
+    def fill(cluster: Cluster) -> None:
+        cordon(cluster)
+        kind = scenarios.custom_kind(cluster, "Ensemble")
+        owner = scenarios.custom(cluster, kind, "shop", "keeper")
+        with cluster.edit(kind.id, "shop", "keeper") as item:
+            item["spec"]["replicas"] = members
+        claim = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
+        options = {"image": "zookeeper:3.9", "pod_spec": claim, "pod_opt_in": True}
+        for number in range(members):
+            node = f"n{number + 1}"
+            scenarios.node(cluster, node, opt_in=number == 0 or None)
+            scenarios.pod(cluster, "shop", node, owner=(kind, owner), node_name=node, **options)
+
+    scene = scene_of(taking, fill)
+    reasons = str(scene.leader().attempt(policy=taking.name).reasons)
+    scene.run(5)
+    assert ("lose its majority" in reasons) is (members == 2)
+    assert len(scene.victims()) == members - 2
 
 
 @pytest.mark.parametrize("taking", [DRAIN, REBOOT])

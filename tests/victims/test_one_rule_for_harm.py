@@ -1,6 +1,6 @@
 """What happens to a pod decides which harm is foreseen, whichever action causes it."""
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from itertools import combinations
 from random import Random
@@ -10,6 +10,7 @@ import pytest
 from chaosd.config.model import Action, BudgetMode, NodeRules, Select, TargetKind
 from chaosd.config.take import Take
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.owner_keys import IGNORE_RISKS
 from chaosd.reasons import Code
 from chaosd.sandbox.scenarios import add
 from chaosd.victims.target import Scope
@@ -21,8 +22,11 @@ from tests.support.scenes.process import Hook
 from tests.support.scenes.scene import Scene, configured, only, policy
 
 DATA, JOBS, OUTAGE = Code.DATA_LOSS_NOT_ALLOWED, Code.JOB_LOSS_NOT_ALLOWED, Code.LAST_SERVING_POD
-HARMS = {DATA, JOBS, OUTAGE, Code.LOCAL_STORAGE}
+IMAGE = Code.IMAGE_WITHDRAWN
+HARMS = {DATA, JOBS, OUTAGE, IMAGE, Code.LOCAL_STORAGE}
+WITHDRAWN = "bitnami/nginx:1.25.3"
 CELERY = ("celery", "-A", "mail", "worker")
+NO_GRACE = {"terminationGracePeriodSeconds": 0}
 
 
 def of_node(name, action, **fields):
@@ -63,6 +67,11 @@ class App:
     has_claim: bool = False
     consent: tuple[tuple[str, str], ...] = ()
     are_others_leaving: bool = False
+    host_path: str | None = None
+    labelled: str = "workload"
+    container: dict = field(default_factory=dict)
+    spec: dict = field(default_factory=dict)
+    sidecar: dict | None = None
 
     def fill(self, cluster):
         cordon(cluster)
@@ -74,9 +83,21 @@ class App:
         if self.empty_dir_at:
             volumes.append({"name": "files", "emptyDir": {"medium": self.medium}})
             container["volumeMounts"] = [{"name": "files", "mountPath": self.empty_dir_at}]
+        if self.host_path:
+            volumes.append({"name": "host", "hostPath": {"path": self.host_path}})
+            container["volumeMounts"] = [{"name": "host", "mountPath": "/data"}]
+        containers = [{"name": "main", **container, **self.container}]
+        containers += [self.sidecar] if self.sidecar else []
         make = scenarios.deployment if self.kind == "Deployment" else scenarios.stateful_set
-        options = {"container": container, "pod_spec": {"volumes": volumes}}
-        make(cluster, "shop", "app", 3, opt_in=True, annotations=dict(self.consent), **options)
+        if self.labelled == "namespace":
+            with cluster.edit("namespaces", "", "shop") as namespace:
+                namespace["metadata"].setdefault("labels", {})["chaosd.io/enabled"] = "true"
+        options = {
+            "pod_spec": {"containers": containers, "volumes": volumes, **self.spec},
+            "opt_in": self.labelled == "workload" or None,
+            "pod_opt_in": self.labelled == "pods" or None,
+        }
+        make(cluster, "shop", "app", 3, annotations=dict(self.consent), **options)
         if self.has_service:
             spec = {"selector": {"app": "app"}, "ports": [{"name": "http", "port": 80}]}
             add(cluster, "services", "shop", "app", {"spec": spec})
@@ -134,6 +155,8 @@ def generate(seed):
         has_claim=random.random() < 0.25,
         consent=tuple(pair for consent in consents for pair in consent.items()),
         are_others_leaving=random.random() < 0.15,
+        container={"image": WITHDRAWN} if random.random() < 0.15 else {},
+        spec=NO_GRACE if random.random() < 0.2 else {},
     )
 
 
@@ -154,6 +177,8 @@ def intended_differences(app, chosen):
 @pytest.mark.parametrize("seed", range(30))
 def test_actions_that_do_the_same_to_a_pod_foresee_the_same_harm(seed, policies):
     app = generate(seed)
+    if policies is ABRUPT:  # a hasty policy gives a pod without a grace period more than it asks
+        app = replace(app, spec={})
     harms = {
         name: harms_of(why) for name, why in app.foresee(*(it.name for it in policies)).items()
     }
@@ -169,6 +194,11 @@ def test_actions_that_do_the_same_to_a_pod_foresee_the_same_harm(seed, policies)
 STORE = App("StatefulSet", "redis:8")
 WITH_FILES = App("StatefulSet", empty_dir_at="/data")
 WORKER = App(command=CELERY)
+DATABASE = App("StatefulSet", "postgres:17", has_claim=True)
+COVERED = replace(DATABASE, labelled="namespace")
+ON_NODE = App("StatefulSet", host_path="/mnt/series")
+SUDDEN = replace(DATABASE, spec=NO_GRACE)
+GONE = App(image=WITHDRAWN)
 CASES = {
     "a store without a volume": (STORE, "evict", {DATA}),
     "an edition of one": (replace(STORE, image="redis/redis-stack-server"), "drain", {DATA}),
@@ -197,6 +227,63 @@ CASES = {
     "no Service in a hurried drain": (App(has_service=False), "hasty-drain", {JOBS}),
     "others that leave": (App(are_others_leaving=True), "drain", {OUTAGE}),
     "others that leave a dying node": (App(are_others_leaving=True), "power-off", {OUTAGE}),
+    "a database with its own label": (DATABASE, "evict", set()),
+    "with its pods' label": (replace(DATABASE, labelled="pods"), "evict", set()),
+    "with its namespace's label": (COVERED, "evict", {DATA}),
+    "that in a take": (COVERED, "take", {DATA}),
+    "that in a partial drain": (COVERED, "partial", {DATA}),
+    "that in a full drain": (COVERED, "drain", set()),
+    "that with consent": (replace(COVERED, consent=(*TO_LOST_DATA.items(),)), "evict", set()),
+    "a vendor's image": (replace(COVERED, image="confluentinc/cp-kafka:8"), "evict", {DATA}),
+    "an edition's folder": (replace(COVERED, image="m.example:5/mssql/server"), "evict", {DATA}),
+    "a store that votes": (replace(COVERED, image="hashicorp/vault:1"), "evict", {DATA}),
+    "a store's client": (replace(COVERED, image="acme/kafka-streams:1"), "evict", set()),
+    "an injected agent": (
+        replace(COVERED, image="app:1", sidecar={"name": "vault-agent", "image": "vault:1"}),
+        "evict",
+        set(),
+    ),
+    "a Deployment of a store": (App(image="redis:8", labelled="namespace"), "evict", {DATA}),
+    "its crash": (App(image="redis:8", labelled="namespace"), "crash", {DATA}),
+    "a Deployment of a cache": (App(image="memcached:1", labelled="namespace"), "evict", set()),
+    "a cache in a sidecar": (
+        App(labelled="namespace", sidecar={"name": "cache", "image": "redis:8"}),
+        "evict",
+        set(),
+    ),
+    "data on the node": (ON_NODE, "evict", {DATA}),
+    "that beside a claim": (replace(ON_NODE, has_claim=True), "evict", set()),
+    "that of a Deployment": (replace(ON_NODE, kind="Deployment"), "evict", set()),
+    "the node's logs": (replace(ON_NODE, host_path="/var/log/app"), "evict", set()),
+    "a hostPath that is only read": (
+        replace(ON_NODE, container={"volumeMounts": [{"name": "host", "readOnly": True}]}),
+        "evict",
+        set(),
+    ),
+    "a database without a grace period": (SUDDEN, "evict", {DATA}),
+    "its drain": (SUDDEN, "drain", {DATA}),
+    "one that the policy gives time": (SUDDEN, "hasty-evict", set()),
+    "a worker without a grace period": (replace(WORKER, spec=NO_GRACE), "evict", {JOBS}),
+    "a server without a grace period": (App(spec=NO_GRACE), "evict", set()),
+    "a placeholder": (App(image="k8s/pause:3", has_service=False, spec=NO_GRACE), "drain", set()),
+    **{f"a withdrawn image, {it}": (GONE, it, {IMAGE}) for it in ("evict", "crash", "drain")},
+    "that in an init container": (
+        App(spec={"initContainers": [{"name": "init", "image": WITHDRAWN}]}),
+        "evict",
+        {IMAGE},
+    ),
+    "that in a mirror": (replace(GONE, consent=((IGNORE_RISKS, "image-gone"),)), "evict", set()),
+    "another ignored": (
+        replace(GONE, consent=((IGNORE_RISKS, "one-node"),)),
+        "evict",
+        {IMAGE},
+    ),
+    "a copy of it": (App(image=f"registry.example/{WITHDRAWN}"), "evict", set()),
+    "a preloaded one": (
+        replace(GONE, container={"imagePullPolicy": "Never"}),
+        "evict",
+        set(),
+    ),
 }
 
 
@@ -213,6 +300,10 @@ def test_which_harm_is_foreseen(case):
         (App("StatefulSet"), "hasty-drain", "remove gracePeriodSeconds"),
         (WORKER, "hasty-evict", "remove gracePeriodSeconds"),
         (WORKER, "reset", "remove pdb: bypass"),
+        (ON_NODE, "evict", "add a PersistentVolumeClaim"),
+        (COVERED, "evict", "label the workload itself"),
+        (SUDDEN, "evict", "raise its terminationGracePeriodSeconds"),
+        (GONE, "evict", "use docker.io/bitnamilegacy/nginx:1.25.3"),
     ],
 )
 def test_a_refusal_names_the_safe_way_out_before_the_consent(app, name, way_out):
@@ -260,6 +351,8 @@ def withdraw_consent(scene, app):
         *((STORE, TO_LOST_DATA, name) for name in ("evict", "take", "drain", "partial")),
         *((WORKER, TO_LOST_JOBS, f"hasty-{name}") for name in ("evict", "drain", "partial")),
         (WORKER, TO_LOST_JOBS, "reset"),
+        *((COVERED, TO_LOST_DATA, name) for name in ("evict", "partial")),
+        *((GONE, {IGNORE_RISKS: "all"}, name) for name in ("evict", "drain")),
     ],
 )
 def test_the_last_check_asks_again(app, consent, name, is_withdrawn):
@@ -308,10 +401,42 @@ def test_a_reset_spares_a_node_with_a_young_pod(name, age, is_spared):
         ("rhel9/postgresql-15", True),
         ("acme/operator/postgresql-15", True),
         ("registry.example:5000/mssql/server", True),
-        ("bitnami/redis-exporter:1", False),
+        ("acme/redis-exporter:1", False),
         ("acme/kafka-consumer", False),
         ("memcached:1", False),
     ],
 )
 def test_a_deployments_empty_dir_holds_data_only_if_its_image_is_a_store(image, is_store):
     assert any(App(image=image, empty_dir_at="/var/lib/data").foresee("drain").values()) is is_store
+
+
+def one_node(*names, field="matchExpressions", key="kubernetes.io/hostname"):
+    term = {field: [{"key": key, "operator": "In", "values": [*names]}]}
+    required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
+    return {"affinity": {"nodeAffinity": required}}
+
+
+@pytest.mark.parametrize(
+    ("placement", "is_spared"),
+    [
+        ({"nodeSelector": {"kubernetes.io/hostname": "n1"}}, False),
+        (one_node("n1"), False),
+        (one_node("n1", field="matchFields", key="metadata.name"), False),
+        ({"nodeName": "n1"}, False),
+        ({"nodeSelector": {"topology.kubernetes.io/zone": "a"}}, True),
+        (one_node("n1", "n2"), True),
+    ],
+)
+def test_a_host_path_keeps_its_data_if_the_pod_comes_back_to_its_node(placement, is_spared):
+    def fill(cluster):
+        for name in ("n1", "n2"):
+            scenarios.node(cluster, name, zone="a")
+        spec = {"volumes": [{"name": "host", "hostPath": {"path": "/mnt"}}], **placement}
+        mounts = {"volumeMounts": [{"name": "host", "mountPath": "/data"}]}
+        scenarios.stateful_set(
+            cluster, "shop", "db", 2, opt_in=True, pod_spec=spec, container=mounts
+        )
+
+    scene = Scene(configured(), fill)
+    assert (DATA in str(scene.leader().attempt().reasons)) is is_spared
+    assert len(scene.victims()) == (0 if is_spared else 1)

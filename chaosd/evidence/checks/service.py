@@ -34,6 +34,7 @@ from chaosd.evidence.weakness_table import (
     LISTS_UNREADY_PODS,
     NO_POD_ON_NODE,
     NO_READY_ENDPOINT,
+    PINNED_SERVICE,
     TOO_LITTLE_CAPACITY,
 )
 from chaosd.ledger.failure_kind import Extent, FailureKind
@@ -111,6 +112,10 @@ class ServingCheck(Check):
         if result.cause is CheckCause.NODE_LOCAL:
             evidence = f"{result.why}, and had no serving pod on the victim's node"
             return Weakness(NO_POD_ON_NODE, evidence, _FALL_BACK)
+        if result.cause is CheckCause.PINNED:
+            # A Service's name is a DNS label, so it is safe in a result.
+            remedy = f"Let Service {result.service} select its pod by a role label that fails over."
+            return Weakness(PINNED_SERVICE, result.why, remedy)
         # A freeze's sampler stores a weakness of its own for this.
         if Routing.LISTS_UNREADY in result.routing and result.failed and not self.shown.freeze:
             seen = f"Service {result.service} sent requests to pods that were starting or stopping"

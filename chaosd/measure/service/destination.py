@@ -15,6 +15,7 @@ from chaosd.api_client.api import Api
 from chaosd.api_client.resources import ENDPOINT_SLICES, SERVICES
 from chaosd.calls import CallFailed, Forbidden
 from chaosd.k8s.owner_keys import CHECK_PATH, CHECK_SERVICE, SHUTDOWN_PROBE, SLOW_PATH
+from chaosd.k8s.pinned import find_pins, may_be_pinned
 from chaosd.k8s.pods import Pod
 from chaosd.kill.measurement_plan import Subject, allows_measuring
 from chaosd.ledger.shown import CheckCause, Method
@@ -64,9 +65,9 @@ class Destination:
         self._pod = pod
         self.siblings = Siblings(api, subject)
         read_routes = partial(read_routed_ports, api, pod.namespace)
-        self.serving = choose_serving(
-            pod, self._list_slices(""), self._list_services(), subject, read_routes
-        )
+        pins = self._read_pins()
+        slices, services = self._list_slices(""), self._list_services()
+        self.serving = choose_serving(pod, slices, services, subject, read_routes, pins)
         if subject.is_remote:
             self.serving = replace(self.serving, why_blind=REMOTE.text)
         elif subject.why_blind and not self.serving.why_blind:
@@ -113,6 +114,14 @@ class Destination:
         with suppress(CallFailed):
             for page in self._api.pages(SERVICES, self._namespace, Service):
                 yield from page
+
+    def _read_pins(self) -> dict[str, list[str]]:
+        """Name the Services that are pinned to each pod of the workload, by its UID."""
+        pods = self._subject.as_drawn.pods
+        if not any(map(may_be_pinned, pods)):
+            return {}
+        services = ((each.name, each.spec.selector or {}) for each in self._list_services())
+        return find_pins(services, pods)
 
     def _read_slices(self) -> None:
         name = self.serving.service

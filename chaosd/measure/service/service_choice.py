@@ -1,6 +1,7 @@
 """Choose the Service and the port at which a pod is measured.
 
-Among the Services that list the victim, it prefers, in order, one that:
+A Service that is pinned to the victim comes first, because no other pod serves its callers. Among
+the Services that list the victim, it then prefers, in order, one that:
 
 1. isn't only for metrics or for one StatefulSet pod
 2. isn't headless
@@ -15,7 +16,7 @@ port whose route matches it best.
 """
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -25,6 +26,7 @@ from chaosd.k8s.endpoints import EndpointPort
 from chaosd.k8s.mesh import mesh_proxy, mesh_sidecars, service_proxy
 from chaosd.k8s.owner_keys import CHECK_SERVICE
 from chaosd.k8s.owner_values import parse_local_service_port, parse_service_port
+from chaosd.k8s.pinned import list_identities
 from chaosd.k8s.roles import Role
 from chaosd.k8s.workers import is_worker
 from chaosd.kill.measurement_plan import Subject
@@ -48,7 +50,6 @@ from chaosd.measure.service.services import Service, ServicePort, ServiceSlice
 from chaosd.measure.service.worker import describe_worker
 
 _HEADLESS = "service.kubernetes.io/headless"
-_POD_INDEX = "apps.kubernetes.io/pod-index"
 _MAX_HTTP_PORTS = 10
 _MAX_SERVICES = 100
 """Of those that list one pod, only so many are compared. Anybody in its namespace can add more."""
@@ -80,6 +81,10 @@ class Serving(Struct, frozen=True):
     """The proxy of a mesh that accepts the pod's connections."""
     by_role: bool = False
     """Whether the Service has only this pod of several because of its role, as with a primary."""
+    is_pinned: bool = False
+    """Whether callers use the Service for this pod, although other members have no such one."""
+    has_pins: bool = False
+    """Whether that is true of any pod of the workload."""
     lists_unready: bool = False
     """Whether the Service has ``publishNotReadyAddresses``."""
     shown_port: str = ""
@@ -126,6 +131,7 @@ class Serving(Struct, frozen=True):
             Routing.LISTS_UNREADY: self.lists_unready,
             Routing.NODE_LOCAL: self.local_service is not None,
             Routing.SESSIONS: self.has_sessions,
+            Routing.PINNED: self.has_pins,
         }
         return tuple(setting for setting, is_set in settings.items() if is_set)
 
@@ -135,7 +141,7 @@ class Serving(Struct, frozen=True):
 
     def is_dedicated(self, replicas: int) -> bool:
         """Whether the Service is for this pod alone, as each member of a database may have one."""
-        return self.is_only_pod and replicas > 1 and not self.by_role
+        return self.is_only_pod and replicas > 1 and not (self.by_role or self.is_pinned)
 
 
 class _Port(Struct, frozen=True):
@@ -290,12 +296,14 @@ def choose_serving(
     services: Iterable[Service] = (),
     subject: Subject | None = None,
     read_routes: Callable[[Collection[str]], Sequence[RoutedPort]] = lambda _: (),
+    pins: Mapping[str, Collection[str]] = frozendict(),
 ) -> Serving:
     """Find the Service that a pod's callers use, and its port for HTTP or gRPC.
 
     chaosd connects to no other kind of port. ``slices`` and ``services`` may be all of a
     namespace, so none is kept. ``services`` is read only if the pod is behind one, and may lack
-    those that couldn't be read. ``read_routes`` gets the names of the pod's Services.
+    those that couldn't be read. ``read_routes`` gets the names of the pod's Services. ``pins``
+    has those that are pinned to each pod of its workload, by UID.
     """
     grace = pod.spec.termination_grace_period_seconds
     proxy = mesh_proxy(pod) or (subject.namespace_proxy if subject else None)
@@ -306,9 +314,13 @@ def choose_serving(
         shape=shape_of(pod),
         path_hash=hash_path(path),
         has_probed_path=pod.is_health_check(path),
+        is_pinned=pod.uid in pins,
+        has_pins=bool(pins),
     )
     choice = None
-    if subject and subject.service is not None:
+    if pod.uid in pins:  # even if the owner chose another, whose pass would hide this outage
+        slices = (part for part in slices if part.service in pins[pod.uid])
+    elif subject and subject.service is not None:
         if not (choice := parse_local_service_port(subject.service, pod.namespace)):
             problem = "must be SERVICE:PORT, such as web:http or web:80"
             is_foreign = parse_service_port(subject.service) is not None
@@ -459,8 +471,7 @@ class _Chooser:
         """Whether another pod can take this one's place. Patroni's Service has no selector."""
         if service is None:
             return False
-        selector = service.spec.selector or {}
-        return _POD_INDEX not in selector and self._pod.name not in selector.values()
+        return not list_identities(self._pod.name, service.spec.selector or {})
 
     def _choose_port(self, ports: Sequence[_Port]) -> _Port | None:
         """The owner's path needs a port that takes a GET."""

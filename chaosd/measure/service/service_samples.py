@@ -636,6 +636,9 @@ class ServiceSamples:
 
     def _with_other_causes(self, check: ServiceCheck, observed: Observed) -> ServiceCheck:
         """Name what else made tries fail: a NetworkPolicy, or another workload of the Service."""
+        if check.served is Served.NO and self.serving.is_pinned:
+            pinned = f"Service {check.service} selects only this pod, by its name or index"
+            return check.with_why(pinned, CheckCause.PINNED)
         check = with_node_local_cause(check, self.serving, observed)
         why = None
         if check.served is not Served.NO:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from msgspec import structs
 
 from chaosd.findings import Finding
+from chaosd.k8s.images import IMAGE_GONE
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.k8s.patches import STOPS_ALL_PODS
 from chaosd.risks.advice import Advice, FieldFinding, FieldPlace, note_manager
@@ -92,7 +93,7 @@ RULES: Mapping[str, Rule] = {
         _REPLICATED,
         needs=(_SERVICES, _PODS, *_AUTOSCALERS),
     ),
-    "image-gone": Rule(
+    IMAGE_GONE: Rule(
         "Its pods only start on nodes that have the image cached.",
         images.image_gone,
         (*_SERVING, Role.BATCH),

@@ -1,20 +1,11 @@
 """The rule about images that can't be pulled any more."""
 
+from chaosd.k8s.images import find_new_location
 from chaosd.risks.advice import Advice
-from chaosd.risks.pod_template import NEVER_PULL
 from chaosd.risks.rules.subject import Subject
 from chaosd.text import listed
 
-_DOCKER_HUB = ("docker.io", "index.docker.io", "registry-1.docker.io", "registry.hub.docker.com")
-_STILL_AT_BITNAMI = frozenset(
-    {"sealed-secrets-controller", "sealed-secrets-kubeseal", "charts-syncer", "minideb"}
-)
-"""https://github.com/bitnami/charts/issues/35164"""
 _PULL_FIRST = "Make sure that your nodes can pull the new image: chaosd asks no registry."
-_MOVED = {"gcr.io/kubebuilder/kube-rbac-proxy": "registry.k8s.io/kubebuilder/kube-rbac-proxy"}
-"""https://github.com/kubernetes-sigs/kubebuilder/discussions/3907
-
-k8s.gcr.io is not here: it is frozen, but redirects pulls to registry.k8s.io."""
 
 
 def image_gone(subject: Subject) -> Advice | None:
@@ -25,8 +16,7 @@ def image_gone(subject: Subject) -> Advice | None:
     moves = [
         (listed_in, container, image)
         for listed_in, container in subject.spec.all_containers()
-        # An image that is never pulled is on the node already, and only under its old name.
-        if container.image_pull_policy != NEVER_PULL and (image := _new_location(container.image))
+        if (image := find_new_location(container.image, container.image_pull_policy))
     ]
     if not moves:
         return None
@@ -39,20 +29,3 @@ def image_gone(subject: Subject) -> Advice | None:
         return Advice(what, check=f"Use {listed(new)} instead. {_PULL_FIRST} {reason}", field=field)
     changes = {container.name: {"image": image} for _, container, image in moves}
     return Advice(what, (subject.container_patch(changes),), check=_PULL_FIRST, field=field)
-
-
-def _new_location(image: str) -> str | None:
-    """Where a withdrawn image is now, or None if it is not known to be withdrawn."""
-    tagged, _, digest = image.partition("@")
-    folder, _, last = tagged.rpartition("/")
-    name, _, tag = last.partition(":")
-    version = image.removeprefix(f"{folder}/{name}")
-    if moved := _MOVED.get(f"{folder}/{name}"):
-        return moved + version
-    host, _, owner = folder.rpartition("/")
-    if owner != "bitnami" or host not in ("", *_DOCKER_HUB) or name in _STILL_AT_BITNAMI:
-        return None
-    # Bitnami still publishes some images as latest, and people pin those by their digest.
-    if tag == "latest" or (not tag and not digest):
-        return None
-    return f"{host or 'docker.io'}/bitnamilegacy/{name}{version}"

@@ -46,6 +46,7 @@ from chaosd.victims.target import (
     pod_victim,
 )
 from chaosd.victims.unseen import read_budgets, recheck_budgets
+from chaosd.victims.withdrawn_images import withdrawn_image_reasons
 from chaosd.victims.witness.search import WitnessSearch
 from chaosd.victims.workloads import pods_on, read_workload_key, read_workload_object, workload_of
 
@@ -191,9 +192,10 @@ class EtcdTarget(Target):
         budgets = read_budgets(self._reads, scope, pod.namespace) if respects_budgets else ()
         hits = [Hit.of(facts_of(Action.EVICT), scope.policy, claimant, [pod])] if claimant else []
         claims, unguarded = WitnessSearch(self._reads).claims(hits)
+        withdrawn = (reason for hit in hits for reason in withdrawn_image_reasons(hit))
         unhealthy = unhealthy_reasons(workload) if workload else ()
         return Examined(
-            (*unhealthy, *budget_reasons(pod, budgets), *unguarded),
+            (*unhealthy, *budget_reasons(pod, budgets), *unguarded, *withdrawn),
             pod_victim(pod),
             Impact(pods=(str(pod),)),
             first=StepAction.EVICT if respects_budgets else StepAction.DELETE,

@@ -160,12 +160,13 @@ def majority_reasons(
 
     def reasons_with_pods() -> Iterator[tuple[Reason, Pod]]:
         for key, members in ready_pods.items():
-            if (workload := workloads.get(key)) is None:
+            # A custom kind has no such count. `read_majority_reasons` counts its pods.
+            if (workload := workloads.get(key)) is None or workload.counts.ready is None:
                 continue
             covering = budgets_of(members[0], budgets)
             allowed = (budget.status.disruptions_allowed for budget in covering)
             at_once = min([len(members), *allowed])
-            if reason := majority_reason(workload, (workload.counts.ready or 0) - at_once):
+            if reason := majority_reason(workload, members, workload.counts.ready - at_once):
                 yield from ((reason, pod) for pod in members)
 
     return _group_by_code(reasons_with_pods())

@@ -13,6 +13,7 @@ from chaosd.k8s.cloudnative_pg import is_primary
 from chaosd.k8s.data import keeps_data
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.nodes import CONTROL_PLANE_ROLES, STATUS_DRAIN_TAINT, Node
+from chaosd.k8s.pinned import may_be_pinned
 from chaosd.k8s.placed_pods import PlacedPod
 from chaosd.k8s.pods import SEALED_LABELS, Pod
 from chaosd.k8s.volumes import PersistentVolume
@@ -217,7 +218,19 @@ class DrawnNode:
         if self._policy.node.allow_outage:
             return ()
         last_pods = self._find_last_pods(contents, budgets)
-        return node_outage_reasons(self._scope, last_pods, contents.workloads, cause)
+        reasons = node_outage_reasons(self._scope, last_pods, contents.workloads, cause)
+        return reasons or self._read_pinned_reasons(contents)
+
+    def _read_pinned_reasons(self, contents: NodeContents) -> Reasons:
+        """Why a Service needs a pod here, whatever a budget allows."""
+        check = OutageCheck(self._reads, self._scope)
+        for hit in contents.list_hits(self._policy, are_evicted=self._drains):
+            uids = {pod.uid for pod in hit.pods if serves_workload(pod) and may_be_pinned(pod)}
+            is_needed = uids and needs_a_serving_pod(self._scope, hit.workload, hit.pods)
+            members = read_workload(self._reads, hit.workload.key) if is_needed else None
+            if members and (reasons := check.pinned_reasons(members, uids)):
+                return reasons
+        return ()
 
     def _find_last_pods(
         self, contents: NodeContents, budgets: Sequence[Budget]
@@ -389,14 +402,16 @@ class DrawnNode:
         reasons: list[Reason] = []
         check = OutageCheck(self._reads, self._scope, drained=self._name)
         for key in dict.fromkeys(workloads.values()):
-            members = read_workload(self._reads, key) if key and key.kind == STATEFUL_SET else None
+            may_vote = key and (key.kind == STATEFUL_SET or key.kind not in self._reads.kinds)
+            members = read_workload(self._reads, key) if key and may_vote else None
             if members and any(it.uid in workloads for it in list_serving(self._scope, members)):
                 reasons += check.majority_reasons(members, workloads)
         return tuple(reasons)
 
     def _first_victims(self, owned: Sequence[Owned]) -> dict[str, WorkloadKey | None]:
-        """The Ready pods that go first, by UID. A drain can take one pod of each at a time."""
-        ready = [(pod, key) for pod, key in owned if pod.ready and not pod.deleting]
+        """The Ready pods with data that go first, by UID. A drain can take one each at a time."""
+        with_data = ((pod, key) for pod, key in owned if key and keeps_data(key, [pod]))
+        ready = [(pod, key) for pod, key in with_data if pod.ready and not pod.deleting]
         if self._drains:
             return {uid: key for key, uid in {key: pod.uid for pod, key in ready}.items()}
         return {pod.uid: key for pod, key in ready}

@@ -118,8 +118,10 @@ def _eligible_pods(
 ) -> Iterator[Pod]:
     """Those of ``pods`` that have no reason of their own against them."""
     without_room = 0
+    pinned = drawn.outage_check.find_pinned(drawn)
     # A pod's word that it is a witness is enough here: checking each would list pods many times.
-    for pod in sorted((pod for pod in pods if not read_key(pod, WITNESS_FOR)), key=str):
+    free = (pod for pod in pods if not (pod.uid in pinned or read_key(pod, WITNESS_FOR)))
+    for pod in sorted(free, key=str):
         codes = {reason.code for reason in read_pod_reasons(reads, drawn, pod)}
         if codes.issubset(ignored):
             yield pod

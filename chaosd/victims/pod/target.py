@@ -123,9 +123,12 @@ class PodTarget(Target):
         shared_reasons = drawn.shared()
         selector = scope.policy.select.nodes
         selected_nodes = self._reads.node_names(selector.text) if selector else None
+        pinned = drawn.outage_check.find_pinned(drawn)
         candidates = []
         for pod in drawn.pods:
             reasons = [*shared_reasons, *drawn.reasons(pod)]
+            if pod.uid in pinned:
+                reasons.append(pinned[pod.uid])
             if selected_nodes is not None and pod.node not in selected_nodes:
                 detail = f"it runs on {pod.node or 'no node'}"
                 reasons.append(Reason(Code.NODE_NOT_SELECTED, detail))

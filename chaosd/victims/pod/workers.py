@@ -13,6 +13,7 @@ from chaosd.k8s.data import keeps_data
 from chaosd.k8s.mesh import mesh_sidecars
 from chaosd.k8s.owner_keys import CHECK_PATH, read_key
 from chaosd.k8s.pods import Pod
+from chaosd.k8s.roles import names_of
 from chaosd.k8s.services import SelectingService
 from chaosd.k8s.workers import find_job_runner, is_worker
 from chaosd.reasons import Reasons
@@ -47,6 +48,9 @@ def read_harms(
 def _read_sign(reads: ClusterClient, has_route: HasRoute, hit: Hit) -> str | None:
     """Say why the workload is a worker; None if it is a server or a data store."""
     workload = hit.workload
+    # It only holds room for others, and usually has neither a Service nor a grace period.
+    if all(names_of(each)[1] == "pause" for pod in hit.victims for each in pod.containers):
+        return None
     commands = dict.fromkeys(
         container.command_line
         for pod in hit.pods
