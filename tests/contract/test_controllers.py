@@ -24,8 +24,15 @@ def observed(place: Place, plural: str) -> Json:
     return until(ask)
 
 
+def make(place: Place, plural: str, manifest: Json) -> Json:
+    """Create `web`, and wait until its status counts all pods. They need not be Ready."""
+    replicas = place.make(plural, manifest)["spec"]["replicas"]
+    until(lambda: observed(place, plural)["status"].get("updatedReplicas") == replicas)
+    return observed(place, plural)
+
+
 def test_the_pods_of_a_stateful_set_have_their_name_index_and_revision(place: Place) -> None:
-    revision = place.workload("statefulsets", stateful_set("web"))["status"]["updateRevision"]
+    revision = make(place, "statefulsets", stateful_set("web"))["status"]["updateRevision"]
     assert revision.startswith("web-")
     labels = {pod["metadata"]["name"]: pod["metadata"]["labels"] for pod in place.pods()}
     assert labels == {
@@ -40,7 +47,7 @@ def test_the_pods_of_a_stateful_set_have_their_name_index_and_revision(place: Pl
 
 
 def test_a_stateful_set_counts_a_terminating_pod_but_not_as_updated(place: Place) -> None:
-    place.workload("statefulsets", stateful_set("web", 3))
+    make(place, "statefulsets", stateful_set("web", 3))
     name = place.held(place.pod())["metadata"]["name"]
     place.admin.ok("DELETE", place.path("pods", name))
     until(lambda: observed(place, "statefulsets")["status"]["updatedReplicas"] == 2)
@@ -51,7 +58,7 @@ def test_a_stateful_set_counts_a_terminating_pod_but_not_as_updated(place: Place
 def test_each_template_of_a_deployment_gets_the_next_number_even_at_a_rollback(
     place: Place,
 ) -> None:
-    place.workload("deployments", deployment("web"))
+    make(place, "deployments", deployment("web"))
     numbers = []
     for change in ({}, image(2), {"spec": {"replicas": 3}}, image(1)):
         place.patch("deployments", "web", change)
@@ -64,7 +71,7 @@ def test_each_template_of_a_deployment_gets_the_next_number_even_at_a_rollback(
 def test_a_copied_deployment_starts_at_the_first_number(place: Place) -> None:
     manifest = deployment("web")
     manifest["metadata"]["annotations"] = {REVISION: "7"}
-    assert place.workload("deployments", manifest)["metadata"]["annotations"][REVISION] == "1"
+    assert make(place, "deployments", manifest)["metadata"]["annotations"][REVISION] == "1"
 
 
 def test_the_templates_of_a_daemon_set_are_numbered_too(place: Place) -> None:
@@ -79,8 +86,8 @@ def test_the_templates_of_a_daemon_set_are_numbered_too(place: Place) -> None:
 
 
 def test_an_annotation_raises_the_generation_only_of_a_deployment(place: Place) -> None:
-    place.workload("deployments", deployment("web", 1))
-    place.workload("statefulsets", stateful_set("db", 1))
+    make(place, "deployments", deployment("web", 1))
+    place.make("statefulsets", stateful_set("db", 1))
     label, note = ({"metadata": {key: {"team": "a"}}} for key in ("labels", "annotations"))
     assert place.patch("deployments", "web", label)["metadata"]["generation"] == 1
     assert place.patch("deployments", "web", note)["metadata"]["generation"] == 2
