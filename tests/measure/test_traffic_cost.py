@@ -31,7 +31,7 @@ def scrapes() -> Iterator[str]:
         yield from (f"up{{{target}}} 1 {KILLED + at}" for at in SECONDS)
 
 
-@pytest.mark.slow
+@pytest.mark.realtime
 def test_the_count_of_one_service_reads_only_its_own_targets(tmp_path: Path) -> None:
     window = Window(5.0)
     with serve_scrapes(scrapes(), tmp_path, max_samples=5000) as url, closing(Client()) as client:
