@@ -31,6 +31,7 @@ def test_without_after_the_cluster_sees_unearned_failures():
     assert {hit.action for hit in fleet.truth().unearned_hits()} == {"crash", "freeze"}
 
 
+@pytest.mark.realtime
 def test_the_benchmark_runs_the_command_on_the_fleet_and_on_its_copies():
     with Lab(SMALL) as lab:
         figures = [*bench_fleet.measure(lab)]
