@@ -6,6 +6,7 @@
 #   tools/build.sh etcd          only etcd and etcdctl
 #   tools/build.sh deploy        what checks the chart and the workflows: deploy/go.mod
 #   tools/build.sh neighbours    the descheduler, and Karpenter's kwok provider: neighbours/go.mod
+#   tools/build.sh prometheus    Prometheus 3 and promtool: prometheus/go.mod
 #
 # What is there already, newer than its go.mod, is left alone; so is what KUBEBUILDER_ASSETS has.
 set -euo pipefail
@@ -13,6 +14,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")"
 mkdir -p ../.tools/bin
 bin=$(cd ../.tools/bin && pwd)
 compile=""
+tags=""
 
 case ${1:-} in
 "")
@@ -35,8 +37,14 @@ neighbours)
   # Without optimisation they compile faster.
   compile="all=-N -l -dwarf=false"
   ;;
+prometheus)
+  cd prometheus
+  wanted="prometheus promtool"
+  # The clients of the clouds would be most of the build, and no test discovers targets there.
+  tags="remove_all_sd,enable_kubernetes_sd"
+  ;;
 *)
-  echo "usage: tools/build.sh [node | etcd | deploy | neighbours]" >&2
+  echo "usage: tools/build.sh [node | etcd | deploy | neighbours | prometheus]" >&2
   exit 2
   ;;
 esac
@@ -50,6 +58,7 @@ package() {
   helm) echo helm.sh/helm/v4/cmd/helm ;;
   descheduler) echo sigs.k8s.io/descheduler/cmd/descheduler ;;
   karpenter) echo sigs.k8s.io/karpenter/kwok ;;
+  prometheus | promtool) echo "github.com/prometheus/prometheus/cmd/$1" ;;
   *) echo "k8s.io/kubernetes/cmd/$1" ;;
   esac
 }
@@ -75,6 +84,11 @@ if kube=$(go list -m -f '{{.Version}}' k8s.io/kubernetes 2>/dev/null); then
   at=k8s.io/component-base/version
   flags+=" -X $at.gitVersion=$kube -X $at.gitMajor=1 -X $at.gitMinor=${minor%%.*}"
 fi
+if [ "${1:-}" = prometheus ]; then
+  version=$(cat "$(go mod download github.com/prometheus/prometheus &&
+    go list -m -f '{{.Dir}}' github.com/prometheus/prometheus)/VERSION")
+  flags+=" -X github.com/prometheus/common/version.Version=$version"
+fi
 
 packages=()
 for name in "${missing[@]}"; do
@@ -84,8 +98,8 @@ echo "Building ${missing[*]} (some minutes the first time) ..."
 new=$(mktemp -d "$bin.XXXXXX")
 trap 'rm -rf "$new"' EXIT
 # Without cgo no C compiler is needed.
-CGO_ENABLED=0 go build -trimpath -buildvcs=false ${compile:+-gcflags "$compile"} -ldflags "$flags" \
-  -o "$new/" "${packages[@]}"
+CGO_ENABLED=0 go build -trimpath -buildvcs=false ${compile:+-gcflags "$compile"} -tags "$tags" \
+  -ldflags "$flags" -o "$new/" "${packages[@]}"
 # Go names a program after its folder.
 [ ! -e "$new/server" ] || mv "$new/server" "$new/etcd"
 [ "${1:-}" != neighbours ] || [ ! -e "$new/kwok" ] || mv "$new/kwok" "$new/karpenter"

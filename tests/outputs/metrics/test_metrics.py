@@ -36,8 +36,8 @@ from tests.measure.kubernetes_api.stacked import with_api_stall
 from tests.outputs.etcd_scene import backed_up, drilled, saw, standing, with_sizes
 from tests.outputs.scene import CART, START, WEB, Scene, configuration, nights, policy
 from tests.outputs.witness_stories import LOST
-from tests.support.missing import find_program
 from tests.support.scenes.cuts import as_cut
+from tests.tools.monitoring.prometheus import program
 
 OPEN_METRICS = "application/openmetrics-text; version=1.0.0; charset=utf-8"
 FAILED_CALLERS = Shown(checks={str(WEB): ServiceCheck(Served.NO, "web", Method.PATH, 100, 9)})
@@ -128,7 +128,7 @@ def test_promtool_lint_passes() -> None:
     """Prometheus' own linter agrees."""
     body, _ = busy().metrics.render()
     done = subprocess.run(
-        [find_program("promtool", "prometheus"), "check", "metrics"],
+        [program("promtool"), "check", "metrics"],
         input=body,
         capture_output=True,
         check=False,

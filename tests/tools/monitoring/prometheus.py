@@ -14,11 +14,15 @@ from tests.support.ports import steady_ports
 from tests.support.waiting import until
 
 type Json = dict[str, Any]
+_BUILT = Path(__file__).parents[3] / ".tools" / "bin"
 
 
 def program(name: str) -> str:
-    """The path of ``prometheus``, ``promtool`` or ``prometheus-alertmanager``."""
-    return find_program(name, "prometheus" if name == "promtool" else name)
+    """The path of ``prometheus``, ``promtool`` or ``prometheus-alertmanager``.
+
+    Users run Prometheus 3, so that of ``tools/build.sh prometheus`` comes before Debian's.
+    """
+    return find_program(name, "prometheus" if name == "promtool" else name, _BUILT)
 
 
 def run(*arguments: str | Path, given: str = "") -> str:
