@@ -199,6 +199,7 @@ def evil(scene: Scene) -> dict[str, list[Any]]:
         "settled_at": [LONG],
         "verdict": list(Verdict),
         **{name: [LONG] for name in ("verdict_at", "recovered_at", "healed_at")},
+        "concluded": [(LONG, 1)],
         "closed_at": [START, LONG],
         "workloads": [("kube-system/Deployment/keep", "safe/Deployment/keep")],
         "undo": [None, Undo("n5", n5.uid, OTHERS), Undo("n1", "x", "x")],
