@@ -51,6 +51,7 @@ from chaosd.victims.workloads import (
     read_workload_object,
 )
 
+POD_GONE = Reason(Code.GONE, "the pod is gone")
 # The API server gives these cases no code of their own: only its messages tell them apart.
 _WEBHOOK_MESSAGES = ("admission webhook ", "failed calling webhook ")
 _SEVERAL_BUDGETS_MESSAGE = "more than one PodDisruptionBudget"
@@ -83,55 +84,73 @@ def recheck_pod(
 ) -> Reasons:
     """Check the pod, its workload and its namespace for vetoes right before the step.
 
-    A policy for pods also needs the opt-in to still be there. The API server would refuse a changed
-    pod too, but that would use up its disruption budget. ``is_member`` says that the pod was just
-    found to be a member of a declared etcd cluster. ``current`` is its workload, if that was just
-    read.
+    This is for pods that no draw of workloads has chosen, and for a fault that lasts, which also
+    needs the opt-in to still be there. ``is_member`` says that the pod was just found to be a
+    member of a declared etcd cluster. ``current`` is its workload, if that was just read.
     """
     victim = step.victim
     configuration = scope.configuration
     listed = next((pod for pod in current.pods if pod.uid == victim.uid), None) if current else None
     pod = listed or reads.pod(victim.namespace, victim.name)
     if pod is None or pod.uid != victim.uid:
-        return (Reason(Code.GONE, "the pod is gone"),)
-    is_for_container = facts_of_step(step.action).keeps_pod
-    if not is_for_container and pod.resource_version != victim.resource_version:
-        return (Reason(Code.CHANGED, "the pod has changed since it was chosen"),)
+        return (POD_GONE,)
+    if changed := changed_reasons(step, pod):
+        return changed
     if (signs := etcd_signs(pod)) and not (is_member or declared_pods(configuration, [pod])):
         return (Reason(Code.LOOKS_LIKE_ETCD, ", ".join(signs)),)  # by the newest configuration
-    workload = current.workload if current and listed else None
-    workload = workload or read_workload_object(reads, read_workload_key(reads, pod), pod)
-    facts = facts_of_step(step.action)
-    hits = []
-    if workload:
-        hit = Hit.of(facts, scope.policy, workload, [pod])
-        pods = current.pods if current and listed else hit.pods
-        container = victim.container or None
-        hits = [replace(hit, pods=pods, is_evicted=facts.is_graceful, container=container)]
+    if not listed:
+        owner = read_workload_object(reads, read_workload_key(reads, pod), pod)
+        current = WorkloadPods(owner, (pod,)) if owner else None
+    workload = current.workload if current else None
     objections = _read_vetoes(reads, scope, pod, workload)
     if is_last_resort(intent, step):  # whoever accepted the freeze has accepted this
         objections = tuple(it for it in objections if it.code is not Code.ACTION_NOT_ACCEPTED)
-    elif facts.lasts and step.state is not StepState.RESERVED:
-        # Ending a fault early would save no job, and this is asked every two seconds.
-        objections += foresee_harms(scope, hits, intent.witnesses, {})
-    elif not is_member:
-        objections += read_harms(reads, has_route, scope, hits, intent.witnesses)
+    else:
+        objections += read_hit_reasons(reads, has_route, scope, intent, step, current, pod)
+    asks_node = facts_of_step(step.action).keeps_pod and configuration.namespaces is None
     return (
         *objections,
-        *(() if is_last_resort(intent, step) else recheck_claims(intent, hits)),
         *pod_opt_outs(pod, scope.now),
-        *(_recheck_node(reads, scope, pod) if is_for_container else ()),
+        *(read_node_vetoes(reads, scope, pod.node) if asks_node else ()),
         # A rollout that has just begun is about to take down a member that is still healthy.
         # Static pods and custom kinds have no status to tell that from.
         *(unhealthy_reasons(workload) if is_member and workload and workload.reports else ()),
     )
 
 
-def _recheck_node(reads: ClusterClient, scope: Scope, pod: Pod) -> Reasons:
-    """A helper pod acts on the node, and long after the node was first checked."""
-    return (
-        read_node_vetoes(reads, scope, pod.node) if scope.configuration.namespaces is None else ()
-    )
+def changed_reasons(step: Step, pod: Pod) -> Reasons:
+    """A reason if the pod to remove has changed.
+
+    The API server would refuse the request too, but that would use up its disruption budget.
+    """
+    if facts_of_step(step.action).keeps_pod or pod.resource_version == step.victim.resource_version:
+        return ()
+    return (Reason(Code.CHANGED, "the pod has changed since it was chosen"),)
+
+
+def read_hit_reasons(
+    reads: ClusterClient,
+    has_route: HasRoute,
+    scope: Scope,
+    intent: Intent,
+    step: Step,
+    current: WorkloadPods | None,
+    pod: Pod,
+) -> Reasons:
+    """Check that the step's harms still have consent, and its witnesses are still the same."""
+    facts = facts_of_step(step.action)
+    hits = []
+    if current:
+        hit = Hit.of(facts, scope.policy, current.workload, [pod])
+        container = step.victim.container or None
+        hits = [replace(hit, pods=current.pods, is_evicted=facts.is_graceful, container=container)]
+    harms: Reasons = ()
+    if facts.lasts and step.state is not StepState.RESERVED:
+        # Ending a fault early would save no job, and this is asked every two seconds.
+        harms = foresee_harms(scope, hits, intent.witnesses, {})
+    elif scope.policy.target is not TargetKind.ETCD:  # a declared etcd needs no consent
+        harms = read_harms(reads, has_route, scope, hits, intent.witnesses)
+    return (*harms, *recheck_claims(intent, hits))
 
 
 def read_node_vetoes(reads: ClusterClient, scope: Scope, name: str) -> Reasons:

@@ -4,7 +4,6 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from chaosd.actions import facts_of_step
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.config.model import Policy
 from chaosd.k8s.budgets import Budget
@@ -14,7 +13,6 @@ from chaosd.ledger.action_state import Role
 from chaosd.ledger.ledger import Intent, Step
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.budgets import budget_reasons, own_budget
-from chaosd.victims.eligibility import label_reasons
 from chaosd.victims.pod.leaders import (
     Leading,
     find_by_any_lease,
@@ -128,23 +126,11 @@ def _read_leader(reads: ClusterClient, scope: Scope, pods: Sequence[Pod]) -> Lea
     return leading
 
 
-def recheck_role(
-    policy: Policy, intent: Intent, step: Step, drawn: WorkloadPods, roles: Roles
-) -> Reasons:
-    """Check that the same pod leads as when the victim was chosen, and that its labels still match.
-
-    An eviction fails by itself if the pod's labels changed. A helper pod doesn't.
-    """
-    is_by_helper = not facts_of_step(step.action).removes_pod
-    if not (policy.has_role or (is_by_helper and policy.select.labels)):
-        return ()
-    victim = next((pod for pod in drawn.pods if pod.uid == step.victim.uid), None)
-    if victim is None:
-        return (Reason(Code.GONE, f"the pod is no longer part of {intent.workload}"),)
-    chosen = intent.role
+def new_leader_reasons(intent: Intent, step: Step, roles: Roles) -> Reasons:
+    """A reason unless the same pod leads as when the first victim was chosen."""
+    chosen = intent.role if step.number == 1 else None
     role = roles.role
     if chosen and role and (role.leader, role.holder) != (chosen.leader, chosen.holder):
         detail = f"the leader has changed since the pod was chosen, and {role.leader} leads now"
         return (Reason(Code.CHANGED, detail),)
-    labels = label_reasons(policy.select.labels, drawn.workload, victim.labels)
-    return (*roles.reasons, *roles.against(victim), *labels)
+    return ()

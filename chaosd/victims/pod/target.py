@@ -201,9 +201,8 @@ class PodTarget(Target):
 
     @override
     def recheck(self, scope: Scope, intent: Intent, step: Step) -> Examined:
-        return Examined(
-            recheck_step(self._reads, self._has_route, scope, intent, step), step.victim
-        )
+        reasons = recheck_step(self._reads, self._has_route, self.read, scope, intent, step)
+        return Examined(reasons, step.victim)
 
     @override
     def strike(self, intent: Intent, step: Step, timeout: float) -> Struck:

@@ -1,11 +1,15 @@
 """Vetoes and rollouts are checked again between the reservation and the kill."""
 
 from collections.abc import Callable
+from dataclasses import replace
+from datetime import timedelta
 from functools import partial
 
 import pytest
 
-from chaosd.config.model import Action, BudgetMode, Policy
+from chaosd.config.model import Action, BudgetMode, Policy, Select
+from chaosd.config.take import Take
+from chaosd.k8s.selector import Selector
 from chaosd.ledger.ledger import Result
 from chaosd.sandbox.cluster import Cluster
 from tests.support import scenarios
@@ -229,3 +233,74 @@ def test_nothing_is_sent_after_a_change_of_the_spec(chosen, change):
 
 def test_a_new_label_stops_nothing():
     assert only(attempt_with(policy(), add_label)).result is Result.KILLED
+
+
+IN_TEAM = Selector.parse("team!=other")
+SELECT = Select(
+    min_age=timedelta(0),
+    labels=IN_TEAM,
+    annotations=IN_TEAM,
+    namespace_labels=IN_TEAM,
+    nodes=IN_TEAM,
+)
+
+
+def mark(resource: str, texts: dict[str, str], place: str = "labels") -> Change:
+    """Add labels or annotations to all objects of a kind."""
+
+    def change(scene: Scene) -> None:
+        for meta in [item["metadata"] for item in scene.cluster.all(resource)]:
+            with scene.cluster.edit(resource, meta.get("namespace", ""), meta["name"]) as item:
+                item["metadata"].setdefault(place, {}).update(texts)
+
+    return change
+
+
+def reselect(**keys: object) -> Change:
+    def change(scene: Scene) -> None:
+        (old,) = scene.configuration.policies
+        new = replace(old, select=replace(old.select, **keys))
+        scene.file.write(configured(new, helper=HELPER), "second")
+
+    return change
+
+
+OTHER = {"team": "other"}
+WITHDRAWALS = {
+    "node's veto": (mark("nodes", {LABEL: "false"}), "vetoed"),
+    "node's labels": (mark("nodes", OTHER), "nodeNotSelected"),
+    "workload's labels": (mark("deployments.apps", OTHER), "labelsNotSelected"),
+    "annotations": (mark("deployments.apps", OTHER, "annotations"), "annotationsNotSelected"),
+    "namespace's labels": (mark("namespaces", OTHER), "namespaceNotSelected"),
+    "select.labels": (reselect(labels=Selector.parse("team=a")), "labelsNotSelected"),
+    "select.namespaces": (reselect(namespaces=("other",)), "namespaceNotSelected"),
+    "select.kinds": (reselect(kinds=("StatefulSet",)), "kindNotSelected"),
+    "select.minAge": (reselect(min_age=timedelta(days=9999)), "tooYoung"),
+    "select.minReplicas": (reselect(min_replicas=4), "tooFewReplicas"),
+}
+
+
+@pytest.mark.parametrize(("change", "why"), WITHDRAWALS.values(), ids=WITHDRAWALS)
+@pytest.mark.parametrize(
+    "keys",
+    [{}, {"take": Take(2)}, {"action": Action.CRASH}, {"action": Action.FREEZE}],
+    ids=["evict", "take", "crash", "freeze"],
+)
+def test_the_last_check_asks_the_rules_of_the_draw(keys, change, why):
+    scene = attempt_with(policy(select=SELECT, **keys), change)
+    (step,) = only(scene).steps
+    assert step.was_not_sent
+    assert step.detail.endswith(f"[{why}]")
+    assert (scene.victims(), helpers(scene)) == ([], [])
+
+
+@pytest.mark.parametrize("name", ["node's veto", "workload's labels", "select.namespaces"])
+def test_so_does_that_of_the_second_pod_of_a_take(name):
+    change, why = WITHDRAWALS[name]
+    scene = Scene(configured(policy(select=SELECT, take=Take(2)), helper=HELPER), web)
+    hook = Hook(f"PATCH {LEDGER}", lambda: change(scene), on_request=None)
+    process = scene.leader(through=hook)
+    hook.arm(on_request=3)  # after the first pod's reservation and its outcome
+    process.attempt()
+    assert only(scene).steps[1].detail.endswith(f"[{why}]")
+    assert len(scene.victims()) == 1

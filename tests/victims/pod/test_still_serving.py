@@ -151,7 +151,7 @@ def test_siblings_count_together_also_without_a_role():
 def test_a_workload_that_is_gone_stops_the_kill():
     scene = scene_of(policy(), pod_opt_in=True)
     attempt_with(scene, lambda _: scene.cluster.remove("deployments.apps", "shop", "web"))
-    assert only(scene).detail == "not sent: the workload is gone [gone]"
+    assert only(scene).detail == "not sent: there is no such workload [gone]"
 
 
 def never(operator=None, *values):
