@@ -104,7 +104,8 @@ class Executor:
 
         The guards may take seconds to answer. So only then is the configuration that they went by
         compared with its ConfigMap, and the victim and the file are rechecked last. If that recheck
-        is slow too (this process may have been frozen), it is repeated once.
+        is slow too (this process may have been frozen), or the file has changed meanwhile, it is
+        repeated once.
         """
         context = self._context
         clock = self._context.clock
@@ -119,10 +120,11 @@ class Executor:
             if lag := context.compare_config_map(loaded):
                 objections += (lag,)
             for _ in range(_MAX_RECHECKS):
-                began = clock.boot()
+                began, used = clock.boot(), context.loaded.configuration
                 rechecked = self._recheck(intent, step)
                 rechecked = replace(rechecked, reasons=objections + rechecked.reasons)
-                if rechecked.reasons or clock.boot() - began < _MAX_RECHECK_SECONDS:
+                is_fresh = clock.boot() - began < _MAX_RECHECK_SECONDS
+                if rechecked.reasons or (is_fresh and context.loaded.configuration == used):
                     return rechecked
         except CallFailed as error:
             return Examined((*objections, Reason(Code.UNREADABLE, str(error))))

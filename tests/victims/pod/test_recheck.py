@@ -173,7 +173,7 @@ def test_a_veto_that_arrives_while_the_process_is_frozen_in_its_recheck() -> Non
         scene.clock.advance(4)
         ON_WORKLOAD(scene, value="false")
 
-    hook = Hook("GET /api/v1/namespaces/shop ", freeze, on_request=None)
+    hook = Hook("GET /apis/apps/v1/namespaces/shop/replicasets", freeze, on_request=None)
     process = scene.leader(through=hook)
     hook.arm(on_request=2)  # the first one is for choosing the pod
     assert process.attempt().result == str(Result.REFUSED)
@@ -256,7 +256,7 @@ def mark(resource: str, texts: dict[str, str], place: str = "labels") -> Change:
     return change
 
 
-def reselect(**keys: object) -> Change:
+def reselect(**keys) -> Change:
     def change(scene: Scene) -> None:
         (old,) = scene.configuration.policies
         new = replace(old, select=replace(old.select, **keys))
@@ -304,3 +304,14 @@ def test_so_does_that_of_the_second_pod_of_a_take(name):
     process.attempt()
     assert only(scene).steps[1].detail.endswith(f"[{why}]")
     assert len(scene.victims()) == 1
+
+
+@pytest.mark.parametrize(("namespace", "kills"), [("other", 0), ("shop", 1)])
+def test_a_selector_that_changes_during_the_last_check_counts(namespace, kills):
+    scene = Scene(configured(policy(), helper=HELPER), web)
+    change = reselect(namespaces=(namespace,))
+    hook = Hook("GET /api/v1/namespaces/shop ", lambda: change(scene), on_request=None)
+    process = scene.leader(through=hook)
+    hook.arm(on_request=2)  # the first one is for choosing the pod
+    process.attempt()
+    assert (hook.left, len(only(scene).steps), len(scene.victims())) == (0, 1, kills)
