@@ -1,4 +1,4 @@
-"""Collect what the policies spare for want of consent, for ``chaosd check --cluster``."""
+"""Collect what the policies spare until a fix or a consent, for ``chaosd check --cluster``."""
 
 from collections.abc import Iterator
 from datetime import datetime
@@ -9,13 +9,15 @@ from chaosd.config.model import Configuration, Policy
 from chaosd.daemon.wiring import Connection
 from chaosd.k8s.seen import Seen
 from chaosd.outputs.pages.outlook import Outlook, outlook
-from chaosd.reasons import Reason, has_permanent
+from chaosd.reasons import Code, Reason, has_permanent
 from chaosd.review.preview import Previewed
 from chaosd.text import several
 from chaosd.victims.consent import CONSENT_CODES, may_need_consent
 from chaosd.victims.target import Candidate, Examined, Scope, Target
 
 _MAX_LINES = 10
+_LISTED = CONSENT_CODES | {Code.NOT_SURVIVED, Code.UNCLEAN_EXIT}
+"""To repeat a known failure needs consent too: ``chaosd forgive``."""
 
 
 class Unconsented(Struct, frozen=True):
@@ -34,14 +36,14 @@ class MissingConsent(Struct):
 
     def note(self, policy: Policy, candidate: Candidate) -> None:
         """Add one of a policy's candidates."""
-        if has_permanent(tuple(it for it in candidate.reasons if it.code not in CONSENT_CODES)):
+        if has_permanent(tuple(it for it in candidate.reasons if it.code not in _LISTED)):
             return
         examined = candidate.examined if isinstance(candidate, Previewed) else Examined()
         missing = [
             Unconsented(policy.name, name, reason)
             for name, reasons in {candidate.key: candidate.reasons, **examined.staying}.items()
             for reason in reasons
-            if reason.code in CONSENT_CODES
+            if reason.code in _LISTED
         ]
         self.spared += missing
         # Consent is examined last, so any reason that may pass can hide the want of it.
@@ -51,7 +53,7 @@ class MissingConsent(Struct):
     def describe(self) -> Iterator[str]:
         """Yield a few lines, however many are spared."""
         if self.spared:
-            yield f"Spared until somebody consents: {len(self.spared):,}"
+            yield f"Spared until a fix or a consent: {len(self.spared):,}"
         for each in self.spared[:_MAX_LINES]:
             yield f"  {each.policy}: {each.workload}: {each.reason.text}"
         if more := len(self.spared[_MAX_LINES:]):

@@ -25,6 +25,7 @@ from tests.support.scenes.cuts import allow_cuts
 from tests.support.scenes.helper_side import HELPER, HELPERS, helpers
 from tests.support.scenes.partial_drains import deploys, evicted, on_n1
 from tests.support.scenes.process import Hook
+from tests.support.scenes.results import show
 from tests.support.scenes.scene import LEDGER, Scene, configured, only, policy
 from tests.support.tables import named_rows
 
@@ -485,7 +486,7 @@ def test_the_check_names_a_few_and_counts_the_rest():
     process = scene.leader(without=("plan",))
     missing = read_outlook(scene.configuration, process.connection, scene.now())[1]
     first, *named, more, unchecked = missing.describe()
-    assert (first, len(named)) == ("Spared until somebody consents: 12", 10)
+    assert (first, len(named)) == ("Spared until a fix or a consent: 12", 10)
     assert "and 2 more" in more
     assert "wasn't checked for 1 candidate" in unchecked
 
@@ -494,6 +495,17 @@ def check(scene):
     process = scene.leader(without=("plan",))
     scene.run(2)
     return read_outlook(scene.configuration, process.connection, scene.now())[1]
+
+
+def test_the_check_names_a_workload_whose_eviction_failed():
+    scene = scene_of(policy(), deploys("web", 3))
+    process = scene.leader(without=("plan",))
+    process.attempt()
+    scene.run(90)
+    show(scene, "shop/Deployment/web", "failed")
+    (spared,) = read_outlook(scene.configuration, process.connection, scene.now())[1].spared
+    assert (spared.workload, spared.reason.code) == ("shop/Deployment/web", Code.NOT_SURVIVED)
+    assert "chaosd forgive shop/Deployment/web" in spared.reason.detail
 
 
 def test_the_check_names_a_node_that_must_also_wait_for_another():
