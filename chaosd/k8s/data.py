@@ -23,7 +23,8 @@ _TOOLS = frozenset({"ui", "exporter", "operator", "client", "consumer", "produce
 """Words that make an image a tool for the store that it names."""
 NODE_SERVICES = re.compile(
     r"/(?:etc/(?:localtime|timezone|ssl|pki|ca-certificates)|usr/share/(?:zoneinfo|ca-certificates)"
-    r"|lib/modules|proc|sys|(?:var/)?run|var/log)(?:/.*)?"
+    r"|lib/modules|proc|sys|(?:var/)?run|var/log|dev/(?:net|fuse|kvm|dri|log)|var/lib/kubelet)"
+    r"(?:/.*)?"
 )
 """Host paths that are alike on every node, and so are no data of the pod."""
 _NODE_NAMES = ("kubernetes.io/hostname", "metadata.name")
@@ -59,12 +60,16 @@ def is_voting_store(workload: WorkloadKey, pod: Pod) -> bool:
 def _name_programs(pod: Pod) -> Iterator[str | None]:
     """Yield what the names, images and commands of a pod's main containers suggest."""
     default = name_default_container(pod)
-    for container in pod.containers:
-        # Vault's agent has the image of the server.
-        if container.name == default or role_of(container) is not Role.HELPER:
-            yield container.name
-            yield name_product(container.image[:MAX_IMAGE_LENGTH])
-            yield name_store_of_command(_name_executable(container))
+    proxies = mesh_sidecars(pod.containers)
+    own = [each for each in pod.containers if each.name not in proxies]
+    # Vault's agent has the image of the server, and a Redis beside an application is its cache.
+    main = [it for it in own if it.name == default or role_of(it) is not Role.HELPER]
+    if all(role_of(it) is Role.HELPER for it in main):  # such as Redis after its exporter
+        main = list(filter(_is_store, own))
+    for container in main:
+        yield container.name
+        yield name_product(container.image[:MAX_IMAGE_LENGTH])
+        yield name_store_of_command(_name_executable(container))
 
 
 def has_data_in_pod(workload: WorkloadKey, pod: Pod, harmless: Collection[str] = ()) -> bool:

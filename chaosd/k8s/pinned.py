@@ -13,9 +13,6 @@ from chaosd.k8s.pods import Pod
 
 _POD_INDEX = "apps.kubernetes.io/pod-index"
 
-type Selecting = tuple[str, Texts]
-"""The name of a Service, and its selector."""
-
 
 def list_identities(pod_name: str, labels: Texts) -> list[tuple[str, str]]:
     """List those of these labels, or terms of a selector, that name one pod or give an index."""
@@ -27,11 +24,11 @@ def may_be_pinned(pod: Pod) -> bool:
     return bool(list_identities(pod.name, pod.labels))
 
 
-def find_pins(services: Iterable[Selecting], pods: Sequence[Pod]) -> dict[str, list[str]]:
+def find_pins(services: Iterable[tuple[str, Texts]], pods: Sequence[Pod]) -> dict[str, list[str]]:
     """Return the names of the Services that are pinned to each of a workload's pods, by its UID.
 
-    Members often have a Service each, to find each other. So a pod counts only if it has more
-    such Services than another one.
+    ``services`` has the name and the selector of each. Members often have a Service each, to find
+    each other. So a pod counts only if it has more such Services than another one.
     """
     members = [pod for pod in pods if not pod.finished]
     by_identity = {pair: pod for pod in members for pair in list_identities(pod.name, pod.labels)}

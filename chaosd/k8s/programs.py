@@ -219,7 +219,10 @@ def names_with(trait: Trait) -> frozenset[str]:
 
 
 _STORES = names_with(Trait.STORE)
-_EDITIONS = frozenset({"server", "stack", "community", "ce", "oss", "ha", "native", "cluster"})
+_EDITIONS = frozenset(
+    """server stack community enterprise ce oss ha native cluster sharded artemis galera repmgr
+    xtradb""".split()
+)
 STORE_COMMANDS = frozenset(row.command for row in PROGRAMS if Trait.STORE in row.traits)
 
 

@@ -82,7 +82,7 @@ def _describe_data_loss(scope: Scope, hit: Hit) -> str | None:
             " PersistentVolumeClaim. Without one, replacing a pod"
         )
     if hit.is_hurried and keeps_data(key, hit.pods):
-        way_out = _describe_more_time(scope.policy)
+        way_out = _describe_more_time(scope.policy, hit)
         return f"a short grace period could lose data that {{}}: {way_out}. A short one"
     if hit.is_abrupt and keeps_data(key, hit.pods):
         return f"a {facts_of_policy(scope.policy).nouns[0]} could lose data that {{}}, which"
@@ -97,20 +97,24 @@ def _describe_data_loss(scope: Scope, hit: Hit) -> str | None:
 
 def _is_store_without_label(scope: Scope, hit: Hit) -> bool:
     """Whether nobody has singled out a store, whose lost writes chaosd wouldn't see."""
-    if scope.policy.target is TargetKind.NODE:  # a node's opt-in covers all its pods
+    opt_in = scope.configuration.opt_in
+    # A node's opt-in covers all its pods, and `chaosd try` takes only what a person has named.
+    if scope.policy.target is TargetKind.NODE or not opt_in.needs_label:
         return False
-    label, value = scope.configuration.opt_in.label, scope.configuration.opt_in.value
-    return hit.workload.labels.get(label) != value and any(
-        pod.labels.get(label) != value and is_known_store(hit.workload.key, pod)
+    return hit.workload.labels.get(opt_in.label) != opt_in.value and any(
+        not opt_in.is_on_pod(pod.labels) and is_known_store(hit.workload.key, pod)
         for pod in hit.victims
     )
 
 
-def _describe_more_time(policy: Policy) -> str:
-    """Say how a pod that is hurried would get time to stop."""
-    if policy.grace_period_seconds is None:
-        return "raise its terminationGracePeriodSeconds from 0"
-    return "remove gracePeriodSeconds from the policy"
+def _describe_more_time(policy: Policy, hit: Hit) -> str:
+    """Say how pods that are hurried would get time to stop."""
+    steps = []
+    if policy.grace_period_seconds is not None:
+        steps.append("remove gracePeriodSeconds from the policy")
+    if any(pod.grace_seconds <= 0 for pod in hit.victims):
+        steps.append("raise its terminationGracePeriodSeconds from 0")
+    return ", and ".join(steps)
 
 
 def has_own_data(key: WorkloadKey, workload: Workload | None, pod: Pod) -> bool:
@@ -157,7 +161,7 @@ def _job_loss_reason(policy: Policy, hit: Hit, sign: str) -> Reason:
     action = _CONSENT_TO_LOST_JOBS[hit.effect]
     way_out = f", so to {verb(policy.action).do} it,"
     if hit.is_hurried:
-        way_out = f" in a short grace period: {_describe_more_time(policy)}. For a short one,"
+        way_out = f" in a short grace period: {_describe_more_time(policy, hit)}. For a short one,"
     elif hit.dies_with_node and skips_drain(policy):
         way_out = " with its node: remove pdb: bypass, so that a drain comes first. Without one,"
     elif hit.dies_with_node:

@@ -175,7 +175,8 @@ class Filter:
         """
         if not (name.startswith("system-") and name.endswith("-critical")):
             return ()
-        has_own_label = labels_of(workload).get(self.opt_in.label) == self.opt_in.value
+        is_on_pods = self.opt_in.is_on_pod(workload.template.metadata.labels or NO_LABELS)
+        has_own_label = is_on_pods or workload.labels.get(self.opt_in.label) == self.opt_in.value
         is_named = workload.namespace in self.select.namespaces
         policy = self.policy
         is_forced = policy.grace_period_seconds is not None or policy.pdb is BudgetMode.BYPASS

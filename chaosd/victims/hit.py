@@ -54,6 +54,6 @@ class Hit(Struct, frozen=True):
 
 def _is_hurried(policy: Policy, pod: Pod) -> bool:
     """Whether an evicted pod gets less time to stop than it asks for, or none at all."""
-    if policy.grace_period_seconds is None:
-        return pod.grace_seconds <= 0
-    return cuts_grace_period(policy, pod.grace_seconds)
+    grace = policy.grace_period_seconds
+    given = pod.grace_seconds if grace is None else grace
+    return given <= 0 or cuts_grace_period(policy, pod.grace_seconds)

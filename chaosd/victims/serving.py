@@ -13,8 +13,9 @@ from collections.abc import Container, Mapping, Sequence
 from chaosd.actions import facts_of_policy
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import Forbidden
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.nodes import Node
-from chaosd.k8s.pinned import Selecting, find_pins, may_be_pinned
+from chaosd.k8s.pinned import find_pins, may_be_pinned
 from chaosd.k8s.pods import Pod
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import listed
@@ -60,7 +61,7 @@ def broken_pod_reasons(scope: Scope, workloads: Sequence[WorkloadPods], victim_u
 class OutageCheck:
     """Says why a workload needs the pods with some UIDs. Its methods raise CallFailed.
 
-    It reads each node and each namespace's Services at most once, so it serves one decision. The
+    It reads each node, and the Services for each workload, once, so it serves one decision. The
     other arguments are those of :class:`TaintedNodes`.
     """
 
@@ -75,7 +76,7 @@ class OutageCheck:
     ) -> None:
         self._reads = reads
         self._scope = scope
-        self._services: dict[str, list[Selecting]] = {}
+        self._pins: dict[WorkloadKey, dict[str, list[str]]] = {}
         self._nodes = TaintedNodes(reads, scope, drained, is_draw=is_draw, known=known)
 
     def one_pod_reasons(
@@ -126,17 +127,17 @@ class OutageCheck:
         """Return a reason for each pod that a Service is pinned to, by its UID."""
         if has_consent(members.workload) or not any(map(may_be_pinned, members.pods)):
             return {}
-        pins = find_pins(self._read_services(members.workload.namespace), members.pods)
-        return {it.uid: _pinned_reason(it, pins[it.uid]) for it in members.pods if it.uid in pins}
-
-    def _read_services(self, namespace: str) -> list[Selecting]:
-        if namespace not in self._services:
+        key = members.workload.key
+        if key not in self._pins:
+            # A tenant chooses the number and the size of selectors, so none is kept.
+            services = self._reads.services(key.namespace)
             try:
-                services = self._reads.services(namespace)
-                self._services[namespace] = [(it.name, it.spec.selector or {}) for it in services]
+                selecting = ((each.name, each.spec.selector or {}) for each in services)
+                self._pins[key] = find_pins(selecting, members.pods)
             except Forbidden:  # the permission is optional, and `check --cluster` says its use
-                self._services[namespace] = []
-        return self._services[namespace]
+                self._pins[key] = {}
+        pins = self._pins[key]
+        return {it.uid: _pinned_reason(it, pins[it.uid]) for it in members.pods if it.uid in pins}
 
     def majority_reasons(
         self, members: WorkloadPods, uids: Container[str], later: int = 0

@@ -51,7 +51,8 @@ ABRUPT = (
     of_node("power-off", Action.TERMINATE, pdb=BudgetMode.BYPASS),
 )
 FREEZE = policy("freeze", action=Action.FREEZE, hold=timedelta(seconds=40))
-POLICIES = {it.name: it for it in (*GRACEFUL, *ABRUPT, FREEZE)}
+INSTANT = policy("instant", grace_period_seconds=0, pdb=BudgetMode.BYPASS)
+POLICIES = {it.name: it for it in (*GRACEFUL, *ABRUPT, FREEZE, INSTANT)}
 
 
 @dataclass(frozen=True)
@@ -236,6 +237,12 @@ CASES = {
     "that with consent": (replace(COVERED, consent=(*TO_LOST_DATA.items(),)), "evict", set()),
     "a vendor's image": (replace(COVERED, image="confluentinc/cp-kafka:8"), "evict", {DATA}),
     "an edition's folder": (replace(COVERED, image="m.example:5/mssql/server"), "evict", {DATA}),
+    "a store's variant": (replace(COVERED, image="acme/percona-xtradb-cluster"), "evict", {DATA}),
+    "a store after its exporter": (
+        replace(COVERED, image="redis-exporter", sidecar={"name": "db", "image": "redis:8"}),
+        "evict",
+        {DATA},
+    ),
     "a store that votes": (replace(COVERED, image="hashicorp/vault:1"), "evict", {DATA}),
     "a store's client": (replace(COVERED, image="acme/kafka-streams:1"), "evict", set()),
     "an injected agent": (
@@ -254,6 +261,7 @@ CASES = {
     "data on the node": (ON_NODE, "evict", {DATA}),
     "that beside a claim": (replace(ON_NODE, has_claim=True), "evict", set()),
     "that of a Deployment": (replace(ON_NODE, kind="Deployment"), "evict", set()),
+    "a device": (replace(ON_NODE, host_path="/dev/net/tun"), "evict", set()),
     "the node's logs": (replace(ON_NODE, host_path="/var/log/app"), "evict", set()),
     "a hostPath that is only read": (
         replace(ON_NODE, container={"volumeMounts": [{"name": "host", "readOnly": True}]}),
@@ -261,6 +269,7 @@ CASES = {
         set(),
     ),
     "a database without a grace period": (SUDDEN, "evict", {DATA}),
+    "that under a policy without one": (SUDDEN, "instant", {DATA}),
     "its drain": (SUDDEN, "drain", {DATA}),
     "one that the policy gives time": (SUDDEN, "hasty-evict", set()),
     "a worker without a grace period": (replace(WORKER, spec=NO_GRACE), "evict", {JOBS}),

@@ -92,6 +92,12 @@ def test_a_take_chooses_among_the_other_pods():
     assert 0 not in evicted
 
 
+def test_a_take_that_needs_the_pinned_pod_names_its_service():
+    scene = scene_of(WRITES, policy(take=Take(100, is_percent=True), pdb=BudgetMode.BYPASS))
+    ended = scene.leader(without=("plan",)).attempt(workload="shop/StatefulSet/db")
+    assert "db-writes" in str(ended.reasons)
+
+
 DRAIN = replace(drains(), node=NodeRules())
 NODE_KILLS = {
     "drain": DRAIN,

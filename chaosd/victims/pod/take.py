@@ -64,7 +64,7 @@ def choose_drill(
     pods = _choose_pods(reads, drawn, pod, allowed)
     if len(pods) < allowed:
         detail = f"its budget lets {allowed} pods go at once, and only {len(pods)} may be killed"
-        return Reason(Code.DISRUPTION_BUDGET, detail)
+        return _find_pinned_reason(drawn) or Reason(Code.DISRUPTION_BUDGET, detail)
     return _read_shortage(drawn, pods) or pods
 
 
@@ -81,7 +81,7 @@ def choose_group(
     pods = _choose_pods(reads, drawn, pod, count)
     if len(pods) < count:
         detail = f"the policy takes {count} pods, and only {len(pods)} may be killed"
-        return Reason(Code.TOO_FEW_REPLICAS, detail)
+        return _find_pinned_reason(drawn) or Reason(Code.TOO_FEW_REPLICAS, detail)
     bypasses = drawn.rules.policy.pdb is BudgetMode.BYPASS
     is_all = count == drawn.desired
     refusal = _first_refusal(pods, read_budgets(reads, drawn.rules.scope, pod.namespace))
@@ -95,6 +95,11 @@ def choose_group(
     if not may_go_down and (shortage := _read_shortage(drawn, pods)):
         return shortage
     return pods, Group(count, is_all, is_outage)
+
+
+def _find_pinned_reason(drawn: DrawnWorkload) -> Reason | None:
+    """Why a Service needs one of the pods. Unlike a mere count, that names a way out."""
+    return next(iter(drawn.outage_check.find_pinned(drawn).values()), None)
 
 
 def _read_shortage(drawn: DrawnWorkload, victims: Sequence[Pod]) -> Reason | None:
