@@ -23,7 +23,7 @@ from chaosd.calls import CallFailed, Unanswered
 from chaosd.k8s.meta import Event
 from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.k8s.pods import Pod
-from chaosd.kill.measurement_plan import MeasurementPlan, allows_measuring
+from chaosd.kill.measurement_plan import BASELINE, MeasurementPlan, allows_measuring
 from chaosd.ledger.action_state import Thaw
 from chaosd.ledger.ledger import Intent
 from chaosd.ledger.shown import CheckCause, Moments, ServiceCheck, Shown
@@ -70,6 +70,7 @@ class CutSampler:
         self._clock = api.clock
         self._victim = plan.victim
         self._hold = plan.hold
+        self._first_answer_due = self._clock.boot() + BASELINE
         (self._subject,) = plan.subjects
         # The first and the latest read of the pod. `begin` sets both, unless it stops the sampling.
         self._first_pod: ServingPod
@@ -130,7 +131,11 @@ class CutSampler:
     @property
     def is_ready(self) -> bool:
         """Whether the requests so far tell if the owner's page mostly fails."""
-        return not (self._requests and needs_more_tries(self._requests.answers, _BASELINE_REQUESTS))
+        if self._requests is None:
+            return True
+        if answers := self._requests.answers:
+            return not needs_more_tries(answers, _BASELINE_REQUESTS)
+        return self._clock.boot() >= self._first_answer_due  # a path that hangs spares nobody
 
     @property
     def needs_baseline(self) -> bool:
