@@ -23,6 +23,7 @@ from chaosd.evidence.completeness import (
     is_counting_traffic,
     may_outcome_change,
 )
+from chaosd.evidence.fixes.patches import may_hold_secret
 from chaosd.evidence.fleet.progress import Progress, Standing
 from chaosd.evidence.result import FAILURES, result_of
 from chaosd.evidence.stuck_callers import (
@@ -595,6 +596,11 @@ def _notify_weaknesses(situation: Situation, sent: SentLog) -> Iterator[Notifica
             note = None if assessed and assessed.failed else "weakness found"
             if assessed and assessed.may_be_chance(weakness.code):
                 note = "awaits a retest"
+            elif may_hold_secret(weakness.remedy):
+                text += (
+                    "\n\nThe suggested patch has a path's query, which may be a secret."
+                    f" Get it with: chaosd report {workload}"
+                )
             elif weakness.remedy:
                 text += f"\n\nSuggested fix:\n\n{weakness.remedy}"
             found = _about_kill(weakness_prefix + weakness.key, intent, situation.zone, text)

@@ -4,7 +4,7 @@ import msgspec
 import pytest
 import yaml
 
-from chaosd.evidence.fixes.patches import join_settings, patch_settings
+from chaosd.evidence.fixes.patches import patch_settings
 from chaosd.ledger.bounds import MAX_TEXT_BYTES
 from chaosd.measure.service.containers import Patchable, ServingPod
 from chaosd.measure.service.service_choice import Serving
@@ -54,7 +54,8 @@ def test_no_sidecar_stops_before_the_server(server, sidecar, expected):
 def test_what_a_patch_cannot_change_is_named(sidecar):
     warning = f"Also keep {sidecar['name']} running for at least"
     assert sleeps(advice({}, sidecar)) == {"app": 10}
-    assert f"# {warning} 30 s." in join_settings(patch_settings(advice(sleeping(20), sidecar)))
+    settings = " ".join(patch_settings(advice(sleeping(20), sidecar)))
+    assert f"{warning} 30 s." in settings.replace(" # ", " ")
     assert f"{warning} as long." in advice(HOOK, sidecar)
 
 

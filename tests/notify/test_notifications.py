@@ -10,6 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
+from chaosd.evidence.fixes.patches import write_container_patch
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.history.records import pack, unpack
 from chaosd.ledger.ledger import Halt, Intent, Ledger, Result, Revision, Verdict
@@ -154,6 +155,18 @@ def test_events_soon_after_a_message_go_into_the_next_one() -> None:
     )
     assert "  shop/Deployment/b, eviction of web-1" in message.text
     assert message.text.count(DROPS.said) == 2
+
+
+@pytest.mark.parametrize(
+    ("path", "is_sent"), [("/products", True), ("/products?key=a", False), ('/a";key=a', False)]
+)
+def test_a_patch_with_the_parameters_of_a_path_is_not_sent(path: str, is_sent: bool) -> None:
+    patch = write_container_patch("app", {"startupProbe": {"httpGet": {"path": path}}})
+    early = Weakness("readyTooEarly", "it was Ready too early", patch)
+    (message,), _ = tell(Situation(NOW + HOUR, remembered(kill(shown=Shown((early,))))))
+    assert "key=" not in message.text
+    assert (patch.strip() in message.text) is is_sent
+    assert (f"Get it with: chaosd report {WEB}" in message.text) is not is_sent
 
 
 def test_a_bundle_has_the_account_of_a_kill_once() -> None:

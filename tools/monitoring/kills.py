@@ -119,7 +119,7 @@ RECENT_KILLS = PanelInfo(
 )
 KILLS_IN_DETAIL = PanelInfo(
     "Kills in detail",
-    "The victim, the figures and the full fix of each recent kill, newest first. Failed requests "
+    "The victim, the figures and the fix of each recent kill, newest first. Failed requests "
     "are chaosd's own test requests. The outage and the lost writes are those of your own test "
     "client (a witness). A dash means that it was not measured.",
     width=24,

@@ -140,8 +140,7 @@ REPORT = Row(
                 Field("title", "Cause", 250),
                 Field("affected", "Services"),
                 NOT_SURVIVED,
-                Field("fix", "Suggested fix", 340),
-                Field("settings", "Settings", is_wrapped=True),  # half of a patch would do harm
+                Field("fix", "Suggested fix"),
             ),
             order=(value_of("A"),),
             empty="No cause is listed. Check above how many services were tested at all.",

@@ -45,7 +45,7 @@ LAST_KILLS = (
 )
 
 
-_CAUSE_RANKS = aggregate("min", "cause, title, affected, fix, settings", "cause_rank", CLUSTER)
+_CAUSE_RANKS = aggregate("min", "cause, title, affected, fix", "cause_rank", CLUSTER)
 CAUSES = f"bottomk by (cause) (1, {_CAUSE_RANKS})"
 """One series for each cause, even if two leaders describe it differently during a takeover."""
 

@@ -153,13 +153,12 @@ _LABELS: dict[str, str] = {
     "weakness": "the code of a weakness or a risk rule. Of a kill that showed none: `probeFailed`"
     " if a [probe](probes.md) failed, else empty",
     "problem": "what was seen, in a sentence; a probe that failed comes first",
-    "fix": "the suggested fix in one line, if there is one",
+    "fix": "the title of the suggested fix, if there is one. `chaosd report` has the patch.",
     "status": "[as in the report](output.md#results-and-other-fields). In `chaosd_workloads`:"
     " `weak` for `needsFix`, `survived` for `passed`, and `unmeasured` for `unjudged`",
     "cause": "the code of a weakness; `notServed-crash` and so on for failed requests that no"
     " weakness explains",
     **dict.fromkeys(_IN_WORDS, "text from `chaosd report`"),
-    "settings": "what the suggested patch sets; empty if it is long, or differs among the services",
     "failed": "`true` for services that did not survive a kill that showed the cause, else `false`",
     "obstacle": "why a service has no clear result: {unjudged}; why it is never killed: {spared}",
     "chart": "the Helm chart of a service, if it names one",

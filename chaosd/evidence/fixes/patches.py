@@ -7,7 +7,7 @@ several lines of YAML or, if no patch is safe, a sentence. This module has three
 - It merges them for the report: :func:`common_remedy`. For example, 12 services need the same
   preStop sleep, each in a container of another name. The report then prints one patch, with
   ``CONTAINER`` in place of the name.
-- It shortens them for tables and metrics: :func:`patch_settings`.
+- It shortens them for tables: :func:`patch_settings`.
 
 The last two work on the text, and expect the layout that the first one writes.
 """
@@ -30,6 +30,7 @@ _SERVICE_HOST = re.compile(r'(?<=name: Host, value: ")[a-z0-9-]+\.[a-z0-9-]+\.sv
 _ANY_SERVICE = "SERVICE.NAMESPACE.svc"
 _NAME_SERVICE = "Replace SERVICE and NAMESPACE, or the server may refuse the probe."
 """This placeholder needs a warning, because the API server accepts it, unlike ``CONTAINER``."""
+_PATH_WITH_PARAMETERS = re.compile(r'path: "(?:[^"\\]|\\.)*?[?#;]')
 _MANIFEST_PATH = ("spec:", "template:")
 _PLAIN_TEXT = re.compile(r"(?!(?i:y|n|yes|no|on|off|true|false|null)$)[A-Za-z][A-Za-z0-9-]*")
 """What YAML reads as text without quotes. A container can be named ``no`` or ``123``."""
@@ -103,6 +104,11 @@ def is_patch(remedy: str | None) -> bool:
     return "\n" in (remedy or "")
 
 
+def may_hold_secret(remedy: str) -> bool:
+    """Whether a patch has a probe whose path has parameters, which results leave out."""
+    return bool(_PATH_WITH_PARAMETERS.search(remedy))
+
+
 def for_any_container(remedy: str | None) -> str:
     """Return a fix without the names of its containers, and of the Service in a probe's Host."""
     return _CONTAINER_NAME.sub(ANY_CONTAINER, _SERVICE_HOST.sub(_ANY_SERVICE, remedy or ""))
@@ -149,13 +155,6 @@ def fold_setting(setting: str) -> list[str]:
         else:
             lines.append(f"  {part}")
     return lines
-
-
-def join_settings(settings: Iterable[str]) -> str:
-    """Put the result of :func:`patch_settings` on one line."""
-    keys, *comments = "\n".join(settings).split("\n#")
-    note = " ".join(map(str.strip, comments))
-    return keys.replace("\n", ", ") + (f" # {note}" if note else "")
 
 
 def _join_blocks(lines: list[str], levels: int = _MAX_LEVELS) -> Iterator[str]:

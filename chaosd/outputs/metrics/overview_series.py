@@ -3,13 +3,12 @@
 from collections.abc import Container, Iterator, Sequence
 from datetime import timedelta
 
-from chaosd.evidence.fixes.patches import join_settings
 from chaosd.evidence.fleet.causes import Cause
 from chaosd.evidence.fleet.overview import FIXED_SPAN, Overview
 from chaosd.evidence.fleet.progress import ServiceStatus
 from chaosd.evidence.fleet.report import Evidence
 from chaosd.outputs.metrics.declared import Declared
-from chaosd.outputs.metrics.rows import MAX_ROWS, MAX_TEXT_LENGTH, Series, Table, as_label
+from chaosd.outputs.metrics.rows import MAX_ROWS, Series, Table, as_label
 from chaosd.text import several
 
 _SERVICES = Declared(
@@ -21,7 +20,7 @@ _WEEK_SERVICES = Declared(
     "Today's services by their status at the end of a week. For this week, by their status now.",
 )
 _CAUSE_RANK = Declared(
-    "chaosd_cause_rank{cause,title,affected,fix,settings}",
+    "chaosd_cause_rank{cause,title,affected,fix}",
     "The position of a cause in `chaosd report`. Fix number 1 first.",
 )
 _CAUSE_SERVICES = Declared(
@@ -92,18 +91,10 @@ def _add_causes(series: Series, causes: Sequence[Cause]) -> None:
             "title": as_label(cause.title),
             "affected": as_label(cause.extent),
             "fix": as_label(cause.fix),
-            "settings": as_label(_describe_settings(cause) or ""),
         }
         series.set(_CAUSE_RANK, rank, labels)
         series.set(_CAUSE_SERVICES, cause.failed, {**labels, "failed": "true"})
         series.set(_CAUSE_SERVICES, cause.services - cause.failed, {**labels, "failed": "false"})
-
-
-def _describe_settings(cause: Cause) -> str | None:
-    """What the patch sets, and for whom. Half of a patch would do harm, so it is never cut."""
-    scope = f"{cause.scope}: " if cause.scope else ""
-    text = scope + join_settings(cause.settings)
-    return text if cause.settings and len(text) <= MAX_TEXT_LENGTH else None
 
 
 def _list_notes(evidence: Evidence) -> Iterator[str | None]:

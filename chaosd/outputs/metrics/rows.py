@@ -5,7 +5,6 @@ from enum import StrEnum
 
 from prometheus_client.metrics_core import Metric
 
-from chaosd.evidence.fixes.patches import join_settings, patch_settings
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.weakness_table import WEAKNESSES
 from chaosd.k8s.meta import WorkloadKey
@@ -18,7 +17,6 @@ WORKLOAD = "namespace,workload_type,workload"
 """The labels that name a workload, as kube-prometheus writes them."""
 MAX_TEXT_LENGTH = 250
 """Characters in a label that holds a sentence, a list or an owner."""
-_MAX_FIX_KEYS = 9
 
 
 class Table(StrEnum):
@@ -104,28 +102,16 @@ def as_label(text: str) -> str:
 
 
 def weakness_labels(weakness: Weakness | None, workload: str) -> dict[str, str]:
-    """The code of a weakness, what was seen, and its suggested fix."""
+    """The code of a weakness or a risk, what was seen, and the title of its fix.
+
+    Anybody may read metrics, and a patch can hold a secret, such as a key in a path's query.
+    """
     if weakness is None:
         return {"weakness": "", "problem": "", "fix": ""}
+    facts = WEAKNESSES.get(weakness.code)
+    fix = facts.fix if facts else f"see chaosd report {workload}"
     return {
         "weakness": as_label(weakness.code),
         "problem": as_label(weakness.said),
-        "fix": as_label(_describe_fix(weakness, workload)),
+        "fix": as_label(fix),
     }
-
-
-def _describe_fix(weakness: Weakness, workload: str) -> str:
-    """The title that the page gives a fix, and then its details."""
-    if weakness.code not in WEAKNESSES:
-        return _fix_in_one_line(weakness.remedy, workload, MAX_TEXT_LENGTH)
-    title = WEAKNESSES[weakness.code].fix
-    details = _fix_in_one_line(weakness.remedy, workload, MAX_TEXT_LENGTH - len(f"{title} ()"))
-    return f"{title} ({details})" if details else title
-
-
-def _fix_in_one_line(remedy: str, workload: str, max_length: int) -> str:
-    """Shorten lines of YAML for a table cell. Of a long fix, only say where to read it."""
-    text = join_settings(patch_settings(remedy))
-    if text.count(": ") > _MAX_FIX_KEYS or len(text) > max_length:
-        return f"see chaosd report {workload}"
-    return text

@@ -20,7 +20,6 @@ from tests.history.kills import over
 
 NAMESPACES = ("shop", "billing", "search", "media", "mail", "login", "ads")
 OWNERS = ("storefront", "payments", "discovery", "content", "platform")
-SHORT_SLEEP = "containers: [{name: main, lifecycle: {preStop: {sleep: {seconds: 10}}}}]"
 SLEEP = {"lifecycle": {"preStop": {"sleep": {"seconds": 10}}}}
 _WEAKNESS_OF_CHART = {
     "base-service": Weakness(DROPS_CONNECTIONS, "it stopped", write_container_patch("main", SLEEP)),

@@ -178,26 +178,11 @@ def test_any_owner_can_be_scraped() -> None:
 
 
 @pytest.mark.parametrize(
-    ("remedy", "fix"),
-    [
-        ("spec:\n  replicas: 2\n", "replicas: 2"),
-        (write_container_patch("app", {"a": {"b": 1}}), "containers: [{name: app, a: {b: 1}}]"),
-        ("Handle SIGTERM.", "Handle SIGTERM."),
-        ("add:\n" + "  key: value\n" * 9, f"see chaosd report {WEB}"),
-        ("", ""),
-    ],
+    ("code", "fix"),
+    [("noReadyEndpoint", "Keep a second pod Ready"), ("no-readiness", f"see chaosd report {WEB}")],
+    ids=["weakness", "risk"],
 )
-def test_a_fix_fits_into_a_table_cell(remedy: str, fix: str) -> None:
-    assert weakness_labels(Weakness("code", "seen", remedy), WEB)["fix"] == fix
-
-
-@pytest.mark.parametrize(
-    ("code", "remedy", "fix"),
-    [
-        ("noReadyEndpoint", "spec:\n  replicas: 2\n", "Keep a second pod Ready (replicas: 2)"),
-        ("ignoresSigterm", "x" * 240, f"Finish work and exit on SIGTERM (see chaosd report {WEB})"),
-        ("notServed", "", "Find out why it stopped serving"),
-    ],
-)
-def test_a_fix_begins_with_its_title_on_the_page(code: str, remedy: str, fix: str) -> None:
-    assert weakness_labels(Weakness(code, "seen", remedy), WEB)["fix"] == fix
+def test_a_fix_is_only_a_title(code: str, fix: str) -> None:
+    patch = write_container_patch("app", {"startupProbe": {"httpGet": {"path": "/?key=hunter2"}}})
+    labels = weakness_labels(Weakness(code, "seen", patch), WEB)
+    assert labels == {"weakness": code, "problem": "seen", "fix": fix}

@@ -23,7 +23,7 @@ from chaosd.outputs.pages.page import text
 from chaosd.reasons import Spared
 from tests.evidence import kills, stuck
 from tests.ledger.ledgers import NOW, WEB
-from tests.outputs.metrics.company import SHORT_SLEEP, SLEEP
+from tests.outputs.metrics.company import SLEEP
 
 DOCUMENTED_BOUND = 4800
 HOSTILE = '"} 1\nchaosd_halted 1\n\\ <script> \x1b[2J \u202e \ud800' + "x" * 1000
@@ -108,17 +108,12 @@ def test_each_kind_of_failure_has_its_own_result() -> None:
     assert {name: row.labels[name] for name in expected} == expected
 
 
-@pytest.mark.parametrize(
-    ("chart", "settings"),
-    [("base", f"For those from chart base: {SHORT_SLEEP}"), ("x" * 220, "")],
-    ids=["short", "too long"],
-)
-def test_a_patch_says_whom_it_is_for_and_is_never_cut(chart: str, settings: str) -> None:
+def test_a_cause_has_the_title_of_its_fix_and_no_patch() -> None:
     patched = ToFix(DROPS_CONNECTIONS, remedy=write_container_patch("main", SLEEP))
-    other = weak(3, "other", ToFix(DROPS_CONNECTIONS))
-    evidence = evidence_of([weak(1, chart, patched), weak(2, chart, patched), other])
-    [cause] = scrape(evidence)["cause_rank"]
-    assert cause.labels["settings"] == settings
+    series = scrape(evidence_of([weak(1, "base", patched), weak(2, "base", patched)]))
+    [cause] = series["cause_rank"]
+    assert cause.labels["fix"] == "Add a preStop sleep"
+    assert "lifecycle" not in str(series)
 
 
 def test_the_notes_are_sentences_of_the_report() -> None:

@@ -18,7 +18,7 @@ from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.metrics.exposition import encode
 from chaosd.outputs.pages.page import text
 from tests.ledger.ledgers import NOW
-from tests.outputs.metrics.company import NAMESPACES, OWNERS, SHORT_SLEEP, judge_company
+from tests.outputs.metrics.company import NAMESPACES, OWNERS, judge_company
 from tests.tools.monitoring.expressions import Expression, Json, of_variables, panels
 from tests.tools.monitoring.prometheus import Prometheus, program
 from tools.monitoring.files import RESILIENCE
@@ -92,13 +92,12 @@ def test_the_top_has_the_words_and_numbers_of_the_report(
     [(fixed,)] = table(prometheus, "Fixed in 30 days", "A")
     assert f"retests confirmed a fix in {fixed} services" in report
 
-    causes = table(prometheus, "What to fix first", "A title affected B fix settings")
+    causes = table(prometheus, "What to fix first", "A title affected B fix")
     assert [row[3:5] for row in causes] == [
         (cause.failed, cause.fix) for cause in evidence.overview.causes
     ]
     for rank, title, affected, *_ in causes:
         assert f"{rank}. {title}: {affected}" in report
-    assert causes[1][-1] == SHORT_SLEEP
 
     obstacles = table(prometheus, "No clear result, or never killed", "heading A title")
     headings = [heading for heading, groups in evidence.overview.obstacles for _ in groups]
