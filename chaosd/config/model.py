@@ -637,7 +637,7 @@ class EtcdCluster(Keys):
 
 
 DEFAULT_ALERTS = (
-    'severity!~"(?i)none|info|warning|ticket|low|minor|p[3-5]",'
+    'severity!~"(?i)none|debug|info(rmation(al)?)?|notice|warn(ing)?|ticket|low|minor|p[3-5]",'
     ' alertname!~"(?i)watchdog|heartbeat|.*deadmans?(switch|snitch)"'
 )
 """Every alert that isn't known to be mild, or to fire always. Teams name their severities freely,
@@ -659,8 +659,9 @@ class Prometheus(Keys):
     bearer_token_file: types.FilePath = ""
     """A file with a bearer token, read for each query."""
     cluster_labels: types.LabelMatchers = ""
-    """If clusters share this Prometheus: the labels of this one's [real
-    traffic](clear-result.md#count-your-users-errors), such as `cluster="prod"`."""
+    """If clusters share this Prometheus: the labels of this one's series, such as
+    `cluster="prod"`. They select its [alerts](probes.md#clusters-that-share-a-store), also in
+    Alertmanager, and its [real traffic](clear-result.md#count-your-users-errors)."""
     headers: tuple[Header, ...] = ()
     """More HTTP headers, such as `X-Scope-OrgID` for Mimir."""
 

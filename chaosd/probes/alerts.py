@@ -10,15 +10,18 @@ import msgspec
 from msgspec import Meta, Struct
 
 from chaosd.calls import Answered, AnswerTooLarge, CallFailed, Forbidden, Unanswered
-from chaosd.config.model import DEFAULT_ALERTS, Alertmanager, Prometheus
+from chaosd.config.model import Alertmanager, Prometheus
 from chaosd.http import MAX_BODY_BYTES, UNREADABLE, Client, Deadline, printable_line, url_origin
-from chaosd.probes.judge import NOT_OF_A_TENANT, AlertQuestion, Series, State, evaluate_alerts
+from chaosd.probes.judge import AlertQuestion, Series, State, evaluate_alerts
 from chaosd.probes.matchers import (
     Labels,
+    added_to_default,
     describe_labels,
     may_fit_a_rule,
     parse_matchers,
     rules_that_count,
+    select_alerts,
+    select_cluster,
 )
 from chaosd.probes.request import explain_refusal, get
 from chaosd.text import local
@@ -51,8 +54,8 @@ _BROKEN_RULE = (
 )
 _JUST_STARTED = "Alertmanager has just started, and may not have all alerts until {until}"
 _NO_ALERTS = (
-    "chaosd can't see alerts: Alertmanager has none at all, so it may have just started, or nothing"
-    " sends to it. Add an alert that always fires, such as Watchdog (docs/probes.md)"
+    "chaosd can't see alerts: Alertmanager has none {scope}, so it may have just started, or"
+    " nothing sends to it. Add an alert that always fires, such as Watchdog (docs/probes.md)"
 )
 
 
@@ -86,7 +89,7 @@ class _Alert(Struct, rename="camel"):
     """gettableAlert in api/v2/openapi.yaml of Alertmanager."""
 
     labels: dict[str, str]
-    starts_at: datetime
+    starts_at: Annotated[datetime, Meta(tz=True)]
 
 
 class _Status(Struct):
@@ -148,9 +151,8 @@ def _judge_rules(alerts: str, rules: Sequence[_Rule]) -> str | None:
         return _BROKEN_RULE.format(name=printable_line(serious["alertname"]))
     # The default can't be misspelled, also with standing alerts left out by name. If it fits no
     # rule, all of them are known to be mild.
-    added = matchers[len(parse_matchers(DEFAULT_ALERTS)) :]
-    only_left_out = all((it.label, it.operator) == ("alertname", "!=") for it in added)
-    if alerts.startswith(DEFAULT_ALERTS) and only_left_out:
+    added = added_to_default(alerts)
+    if added is not None and all((it.label, it.operator) == ("alertname", "!=") for it in added):
         return None
     return _NO_RULE_FITS.format(matchers=alerts, labels=describe_labels(matchers, working))
 
@@ -173,7 +175,7 @@ def _list_rules(client: Client, server: Prometheus) -> list[_Rule]:
 
 
 def ask_alertmanager(
-    client: Client, server: Alertmanager, now: datetime, zone: str, deadline: Deadline
+    client: Client, server: Alertmanager, question: AlertQuestion, deadline: Deadline
 ) -> tuple[State, str]:
     """Whether an alert that counts is firing, also a silenced one. Raises CallFailed."""
     where = f"Alertmanager at {url_origin(server.url)}"
@@ -182,15 +184,18 @@ def ask_alertmanager(
         path = "/api/v2/alerts?" + urlencode({"filter": matchers}, doseq=True)
         return _get(client, server, where, path.rstrip("?"), deadline, list[_Alert])
 
-    firing = alerts(NOT_OF_A_TENANT, *map(str, parse_matchers(server.alerts)))
+    firing = alerts(*select_alerts(server.alerts, question.cluster_labels))
     if not firing:
         with suppress(AnswerTooLarge):  # then it has plenty
-            if not alerts():
-                return State.UNKNOWN, _NO_ALERTS
+            if not alerts(*select_cluster(question.cluster_labels)):
+                scope = f"with {question.cluster_labels}" if question.cluster_labels else "at all"
+                return State.UNKNOWN, _NO_ALERTS.format(scope=scope)
         # Asked last, so that a restart between the requests shows too.
         started = _read_start(client, server, where, deadline)
-        if started and now - started < _REFILL:
-            return State.UNKNOWN, _JUST_STARTED.format(until=local(started + _REFILL, zone))
+        if started and question.now - started < _REFILL:
+            return State.UNKNOWN, _JUST_STARTED.format(
+                until=local(started + _REFILL, question.zone)
+            )
     series = [
         Series(
             {
@@ -201,9 +206,7 @@ def ask_alertmanager(
         )
         for alert in firing
     ]
-    return evaluate_alerts(
-        series, (), AlertQuestion("alertmanager.alerts", server.alerts, now, zone)
-    )
+    return evaluate_alerts(series, (), question)
 
 
 def _read_start(

@@ -228,27 +228,40 @@ class ProbeChecker:
         prometheus = configuration.prometheus
         alertmanager = configuration.alertmanager
         zone = configuration.windows.zone
-        questions = []
+        now, cluster_labels = self._now(), prometheus.cluster_labels if prometheus else ""
+        asks = []
         if alertmanager and alertmanager.alerts != "none":
-            questions.append(partial(ask_alertmanager, self._client, alertmanager, self._now()))
-        if prometheus and prometheus.alerts != "none":
-            ask = self._ask_prometheus_for_alerts
-            questions.append(partial(ask, prometheus, probe, alone=not questions))
+            question = AlertQuestion(
+                "alertmanager.alerts", alertmanager.alerts, now, zone, cluster_labels
+            )
+            asks.append(partial(ask_alertmanager, self._client, alertmanager, question))
+        # A shared Alertmanager stays busy if this cluster falls silent. Only the store shows that.
+        if prometheus and (prometheus.alerts != "none" or cluster_labels):
+            question = AlertQuestion(
+                "prometheus.alerts", prometheus.alerts, now, zone, cluster_labels
+            )
+            ask_prometheus = self._ask_prometheus_for_alerts
+            asks.append(partial(ask_prometheus, prometheus, probe, question, alone=not asks))
         verdicts = []
-        for question in questions:
+        for ask in asks:
             try:
-                verdicts.append(question(zone, deadline))
+                verdicts.append(ask(deadline))
             except CallFailed as error:
                 verdicts.append(_unknown(error))
         return min(verdicts, key=lambda verdict: _WORST_FIRST.index(verdict[0]))
 
     def _ask_prometheus_for_alerts(
-        self, server: Prometheus, probe: Probe, zone: str, deadline: Deadline, *, alone: bool
+        self,
+        server: Prometheus,
+        probe: Probe,
+        question: AlertQuestion,
+        deadline: Deadline,
+        *,
+        alone: bool,
     ) -> tuple[State, str]:
         result = query(self._client, server, probe.query, deadline)
         series = [series for series in result.series if series != NO_ALERTS]
-        now = self._now()
-        question = AlertQuestion("prometheus.alerts", server.alerts, now, zone)
+        now = question.now
         state, detail = evaluate_alerts(series, result.warnings, question)
         doubtful = alone and state is State.HOLDS
         has_alerts = NO_ALERTS not in result.series

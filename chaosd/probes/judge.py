@@ -13,20 +13,13 @@ from itertools import islice
 
 from msgspec import Struct
 
-from chaosd.config.model import DEFAULT_ALERTS, Configuration, Probe, ProbeTime
+from chaosd.config.model import Configuration, Probe, ProbeTime, Prometheus
+from chaosd.probes.matchers import added_to_default, select_alerts, select_cluster
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import local, several
 
 ALERTS = "alerts"
 """The name of the ready-made probe for firing alerts."""
-TENANTS_ALERTS = (
-    *("ChaosdNotRecovered", "ChaosdDataLost", "ChaosdKillFailed"),
-    *("ChaosdSilent", "ChaosdNoCandidates", "ChaosdBudgetAlwaysRefuses"),
-)
-"""Any tenant can cause these alerts, so they stop no kills. chaosd counts unrecovered workloads
-itself (`limits.unrecovered`), and spares those that lost data or failed (`spareFailed`). The
-last three end only with a kill, so they would stop kills for ever."""
-NOT_OF_A_TENANT = f'alertname!~"{"|".join(TENANTS_ALERTS)}"'
 FRESH = timedelta(seconds=30)
 """An older answer counts as unknown."""
 _MAX_CLOCK_CORRECTION = timedelta(seconds=5)  # the API server's time is corrected now and then
@@ -79,23 +72,34 @@ class Answer(Struct, frozen=True):
 def probes(configuration: Configuration) -> tuple[Probe, ...]:
     """List the configured probes, after the one for alerts if a server is configured for them."""
     servers = (configuration.prometheus, configuration.alertmanager)
-    enabled = [server for server in servers if server and server.alerts != "none"]
-    if not enabled:
+    if not any(server and server.alerts != "none" for server in servers):
         return configuration.probes
-    query = _alerts_query(enabled[0].alerts)  # only Prometheus is sent it
+    query = _alerts_query(configuration.prometheus)
     when: tuple[ProbeTime, ...] = ("before", "during")
     return (Probe(name=ALERTS, query=query, expect="empty", when=when), *configuration.probes)
 
 
-def _alerts_query(matchers: str) -> str:
-    firing = f'ALERTS{{alertstate="firing",{NOT_OF_A_TENANT},{matchers}}}'
-    # ALERTS_FOR_STATE says since when. A Prometheus that has just started hasn't evaluated all
-    # rules yet, and would report no alerts. So it must also have samples from 5 minutes ago.
+def _alerts_query(server: Prometheus | None) -> str:
+    """Write what Prometheus is asked about alerts, and about this cluster's samples."""
+    # Without fresh samples, none of this cluster's alerts can fire. And a Prometheus that has just
+    # started hasn't evaluated all rules yet. So it must also have samples from 5 minutes ago.
+    up = _select_up(server.cluster_labels if server else "")
+    silent = f"absent({up}) or absent({up} offset 5m)"
+    if server is None or server.alerts == "none":
+        return silent
+    matchers = ",".join(select_alerts(server.alerts, server.cluster_labels))
+    firing = f'ALERTS{{alertstate="firing",{matchers}}}'
+    any_alert = f"ALERTS{{{','.join(select_cluster(server.cluster_labels))}}}"
+    # ALERTS_FOR_STATE says since when.
     return (
         f"ALERTS_FOR_STATE and ignoring(alertstate) {firing}"
-        f" or ignoring(alertstate) {firing} or absent(up offset 5m)"
-        ' or label_replace(absent(ALERTS), "absent", "ALERTS", "", "")'
+        f" or ignoring(alertstate) {firing} or {silent}"
+        f' or label_replace(absent({any_alert}), "absent", "ALERTS", "", "")'
     )
+
+
+def _select_up(cluster_labels: str) -> str:
+    return f"up{{{cluster_labels}}}" if cluster_labels else "up"
 
 
 def evaluate_probe(
@@ -149,6 +153,7 @@ class AlertQuestion(Struct, frozen=True):
     matchers: str
     now: datetime
     zone: str
+    cluster_labels: str = ""
 
 
 def evaluate_alerts(
@@ -158,11 +163,10 @@ def evaluate_alerts(
     alerts = sorted((series for series in results if "alertname" in series.labels), key=_by_age)
     if not alerts:
         if results:
-            why = "Prometheus has no samples of 5 minutes ago: it may have just started"
-            return State.UNKNOWN, why
+            return State.UNKNOWN, _explain_silence(question.cluster_labels)
         return _unknown_if_warned(warnings) or (State.HOLDS, "no serious alert is firing")
     # An alert that the user's own matchers select is serious, with or without a severity.
-    is_chosen = not question.matchers.startswith(DEFAULT_ALERTS)
+    is_chosen = added_to_default(question.matchers) is None
     serious = [alert for alert in alerts if is_chosen or alert.labels.get("severity")]
     since, name = _by_age((serious or alerts)[0])
     detail = f"the alert {name} is firing"
@@ -171,6 +175,14 @@ def evaluate_alerts(
     if others := len({alert.labels["alertname"] for alert in alerts}) - 1:
         detail += f" (and {several(others, 'more alert')})"
     return State.FAILS if serious else State.UNRATED, detail + _advise_on_standing(alerts, question)
+
+
+def _explain_silence(cluster_labels: str) -> str:
+    why = (
+        f"Prometheus has no samples of {_select_up(cluster_labels)} from now, or none from 5"
+        " minutes ago: it may have just started, or this cluster has stopped sending"
+    )
+    return f"{why}. If neither is so, correct prometheus.clusterLabels" if cluster_labels else why
 
 
 def _by_age(alert: Series) -> tuple[float, str]:

@@ -1,4 +1,4 @@
-"""Whether the matchers of ``alerts`` can fit an alert of Prometheus' rules. Pure."""
+"""Which alerts count, as label matchers, and whether Prometheus' rules can fire one. Pure."""
 
 import json
 import re
@@ -6,12 +6,21 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple, override
 
-from chaosd.http import printable_line
-from chaosd.probes.judge import TENANTS_ALERTS
+from chaosd.config.model import DEFAULT_ALERTS
+from chaosd.text import clipped
 
 type Labels = Mapping[str, str]
 """The labels that an alerting rule sets, and its name as ``alertname``."""
 
+TENANTS_ALERTS = (
+    *("ChaosdNotRecovered", "ChaosdDataLost", "ChaosdKillFailed"),
+    *("ChaosdSilent", "ChaosdNoCandidates", "ChaosdBudgetAlwaysRefuses"),
+)
+"""Any tenant can cause these alerts, so they stop no kills. chaosd counts unrecovered workloads
+itself (`limits.unrecovered`), and spares those that lost data or failed (`spareFailed`). The
+last three end only with a kill, so they would stop kills for ever."""
+_NOT_OF_A_TENANT = f'alertname!~"{"|".join(TENANTS_ALERTS)}"'
+_REGEX_SIGN = re.compile(r"\\\\|[][.+*?(){}|^$]")  # in a quoted value, a backslash is doubled
 _MATCHER = re.compile(r'(\w++)([=!~]++)("(?:[^"\\]|\\.)*+")')
 _NAME = "alertname"
 _SEVERITY = "severity"
@@ -47,6 +56,39 @@ class Matcher(NamedTuple):
 def parse_matchers(text: str) -> list[Matcher]:
     """Split a valid value of ``alerts``."""
     return [Matcher(*parts) for parts in _MATCHER.findall(text)]
+
+
+def select_alerts(alerts: str, cluster_labels: str) -> list[str]:
+    """List the matchers of the alerts that stop kills, for Prometheus or Alertmanager."""
+    return [_NOT_OF_A_TENANT, *map(str, parse_matchers(alerts)), *select_cluster(cluster_labels)]
+
+
+def select_cluster(cluster_labels: str) -> list[str]:
+    """List matchers that leave out only the alerts in which one of these labels has another value.
+
+    A rule that adds up all clusters drops their label, and its alert may be about this one.
+    """
+    selected = []
+    for label, operator, quoted in parse_matchers(cluster_labels):
+        if operator == "=":
+            literal = _REGEX_SIGN.sub(r"\\\\\g<0>", quoted[1:-1])
+            selected.append(f'{label}=~"|{literal}"')
+        elif operator == "=~":
+            selected.append(f'{label}=~"|{quoted[1:-1]}"')
+        elif not Matcher(label, "=" if operator == "!=" else "=~", quoted).may_fit(""):
+            selected.append(f"{label}{operator}{quoted}")
+    return selected
+
+
+def added_to_default(alerts: str) -> list[Matcher] | None:
+    """Return the matchers after the default ones; None if ``alerts`` doesn't begin with those.
+
+    The mild severities may differ, since people paste the default of their release.
+    """
+    mild, heartbeats = parse_matchers(DEFAULT_ALERTS)
+    matchers = parse_matchers(alerts)
+    is_default = matchers[1:2] == [heartbeats] and matchers[0][:2] == mild[:2]
+    return matchers[2:] if is_default else None
 
 
 def rules_that_count(matchers: Sequence[Matcher], rules: Sequence[Labels]) -> list[Labels]:
@@ -86,8 +128,7 @@ def describe_labels(matchers: Sequence[Matcher], rules: Sequence[Labels]) -> str
     )
     pairs = sorted(counts, key=lambda pair: (pair[0] not in named, -counts[pair], pair))
     listed = [
-        printable_line(f'{label}="{value}"')[:_MAX_LABEL_LENGTH]
-        for label, value in pairs[:_MAX_LISTED]
+        clipped(f'{label}="{value}"', _MAX_LABEL_LENGTH) for label, value in pairs[:_MAX_LISTED]
     ]
     more = f" and {len(pairs) - len(listed):,} more" if len(pairs) > len(listed) else ""
     return ", ".join(listed) + more if listed else "no labels"

@@ -11,6 +11,9 @@ from chaosd.probes.judge import State, probes
 from tests.support.scenes.scene import configured
 from tests.tools.monitoring.prometheus import Prometheus
 
+STILL_SCRAPED = {"record": "up", "expr": "vector(1)"}
+"""A rule that keeps the samples fresh, however long a server's tests take."""
+
 
 def vector(*values: str) -> dict[str, Any]:
     result = [{"metric": {"n": str(n)}, "value": [1.5, text]} for n, text in enumerate(values)]

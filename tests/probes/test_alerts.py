@@ -16,7 +16,7 @@ from chaosd.http import MAX_BODY_BYTES
 from chaosd.loading.load import load_text
 from chaosd.probes.ask import ProbeChecker
 from chaosd.probes.judge import NO_ALERTS, State, probes
-from tests.probes.prometheus import ask, samples, vector
+from tests.probes.prometheus import STILL_SCRAPED, ask, samples, vector
 from tests.support import plain_http
 from tests.support.scenes.scene import configured
 from tests.support.waiting import until
@@ -30,6 +30,11 @@ POLICY = "policies: [{name: web, target: pod, action: evict, schedule: {every: 1
 QUIET = (State.HOLDS, "no serious alert is firing")
 NO_RECEIVER = "{route: {receiver: nobody}, receivers: [{name: nobody}]}"
 OWN_RULES = Path(__file__).parents[2] / "deploy" / "monitoring" / "alerts.yaml"
+OLDER_DEFAULT = (
+    'severity!~"(?i)none|info|warning|ticket|low|minor|p[3-5]",'
+    ' alertname!~"(?i)watchdog|heartbeat|.*deadmans?(switch|snitch)"'
+)
+"""What 0.6.0 printed for people to paste."""
 HALF_MINUTES = [n / 2 for n in range(14)]
 
 
@@ -66,7 +71,7 @@ def no_rules(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]:
         for second in range(-300, 1, 15)
     )
     path.write_text(requests + path.read_text())
-    rules = {"groups": [{"name": "x", "rules": [{"record": "one", "expr": "vector(1)"}]}]}
+    rules = {"groups": [{"name": "x", "rules": [STILL_SCRAPED]}]}
     with Prometheus(folder, path, rules) as server:
         yield server
 
@@ -201,6 +206,7 @@ def test_a_long_list_of_rules_is_read() -> None:
         ("err", model.DEFAULT_ALERTS, State.UNKNOWN),
         ("ok", f'{model.DEFAULT_ALERTS}, alertname!="Down"', State.HOLDS),
         ("ok", f'{model.DEFAULT_ALERTS}, alertname="Dwon"', State.UNKNOWN),
+        ("ok", f'{OLDER_DEFAULT}, alertname!="Down"', State.HOLDS),
         ("ok", 'severity!~"none|page"', State.UNKNOWN),
     ],
 )

@@ -12,7 +12,7 @@ from chaosd.probes.ask import ProbeChecker, ProbeWatch
 from chaosd.probes.judge import State
 from chaosd.reasons import Code
 from tests.probes.experiments import VALUE, prometheus, translated
-from tests.probes.prometheus import ask, samples
+from tests.probes.prometheus import STILL_SCRAPED, ask, samples
 from tests.support.ports import steady_ports
 from tests.support.scenes import troubles as on
 from tests.support.scenes.process import Ended
@@ -41,7 +41,7 @@ ALERTS = [
 def firing(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]:
     program("prometheus")
     folder = tmp_path_factory.mktemp("firing")
-    rules = {"groups": [{"name": "x", "rules": ALERTS}]}
+    rules = {"groups": [{"name": "x", "rules": [*ALERTS, STILL_SCRAPED]}]}
     past = samples(folder, *(n / 2 for n in range(2, 14)))
     with Prometheus(folder, past, rules) as server:
         until(lambda: has_all_alerts(server), lambda: "not all alerts")
@@ -71,7 +71,7 @@ def test_no_other_alert_counts(firing: Prometheus, severity: str) -> None:
 
 def test_a_prometheus_that_has_just_started_is_inconclusive(tmp_path: Path) -> None:
     """Its rules may not have been evaluated yet. One that is gone tells nothing either."""
-    with Prometheus(tmp_path, samples(tmp_path, 60)) as server:
+    with Prometheus(tmp_path, samples(tmp_path, 0)) as server:
         state, words = ask(server)
         assert state is State.UNKNOWN
         assert "it may have just started" in words
@@ -122,7 +122,19 @@ def rules_of(*alerts: tuple[str, str | None]) -> dict[str, object]:
 def test_by_default_any_alert_stops_kills_unless_it_is_mild_or_a_heartbeat(
     tmp_path: Path, alerts: list[tuple[str, str | None]], state: State
 ) -> None:
-    mild = ("none", "info", "warning", "Warning", "TICKET", "low", "minor", "p3", "P4", "p5")
+    mild: tuple[str, ...] = (
+        "none",
+        "info",
+        "warning",
+        "Warning",
+        "TICKET",
+        "low",
+        "minor",
+        "p3",
+        "P4",
+        "p5",
+    )
+    mild += ("warn", "WARN", "notice", "informational", "debug")
     alerts = [
         *alerts,
         *((f"Mild{number}", severity) for number, severity in enumerate(mild)),
