@@ -48,7 +48,7 @@ class Caveat(StrEnum):
     """Why a kill was no clean and complete test. It doesn't change the outcome."""
 
     PROBE_FAILED = "probeFailed"
-    """A query or URL from chaosd's configuration failed during the kill."""
+    """A query or URL from chaosd's configuration failed during the kill, or an alert fired."""
     STOPPED_EARLY = "stoppedEarly"
     """Not all that the policy intended was done."""
     UNCLEAR_STEP = "unclearStep"
@@ -136,7 +136,11 @@ class Assessment(Struct, frozen=True):
         """Return the kill's caveats that concern one workload."""
         is_aimed_at = workload == next(iter(self.workloads), workload)
         # What happened to the node, or to a neighbor's pod, doesn't spoil this workload's test.
-        return self.caveats if is_aimed_at else self.caveats - _CAVEATS_OF_NODE
+        caveats = self.caveats if is_aimed_at else self.caveats - _CAVEATS_OF_NODE
+        # Nor does a late alert in a neighbor's namespace.
+        assessed = self.workloads.get(workload)
+        is_clear = assessed and not assessed.has_failed_probe
+        return caveats - {Caveat.PROBE_FAILED} if is_clear else caveats
 
     def of_workload(self, workload: str) -> Assessment:
         """Narrow the assessment down to one of the workloads that the kill hit."""
@@ -246,7 +250,7 @@ def _assess_if_recovered(kill: Kill, workload: str, shown: Shown) -> WorkloadAss
         shown=measurement.checks.main.shown if is_aimed_at else Shown(),
         policy=kill.policy,
         kill_id=kill.id,
-        has_failed_probe=bool(kill.failed_probes),
+        has_failed_probe=kill.has_failed_probe(workload),
         keeps_data=measurement.checks.main.keeps_data,
         is_forgiven=own_verdict == Verdict.FORGIVEN,
         has_found_no_node=(
@@ -334,7 +338,7 @@ def has_callers(kill: Kill, workload: str) -> bool:
 
 def _find_caveats(kill: Kill) -> Iterator[Caveat]:
     """Yield each reason why a kill was no clean and complete test."""
-    if kill.failed_probes:
+    if kill.has_failed_probe(kill.workload):
         yield Caveat.PROBE_FAILED
     # Whether a freeze that ended early was long enough is up to its check.
     if kill.shortfall and not facts_of(kill.kind.action).lasts:

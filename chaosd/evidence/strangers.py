@@ -28,6 +28,10 @@ _NO_OBJECT = re.compile(r"\d+/\d+|pods/(?:eviction|status)")
 """What only looks like an object's name: a count such as 2/3, or a subresource."""
 _CODE = re.compile(r" \[(\w+)\]$")
 """The code in brackets at the end of a reason."""
+_FIRING_ALERT = re.compile(
+    r"\((?:alerts: )?the alert (?:.*\)(?= \[(?:probeFailing|alertFiring)\])|.*)", re.DOTALL
+)
+"""The detail of a reason that names an alert. It may have been cut short."""
 _TIMED_OUT = "not drained in time: "
 _WITHHELD = "only chaosd history shows the reason, which names another workload"
 _SHARED_SERVICE = "its Service also leads to a workload that hasn't agreed to this check"
@@ -38,6 +42,7 @@ def without_strangers(intent: Intent) -> Intent:
     kill = Kill.of(intent)
     hit = {intent.workload, *intent.uids, *(kill.workloads if kill else ())}
     intent = replace(intent, shown=_count_strangers(intent.shown, hit))
+    intent = _without_alerts(intent)
     if intent.target is not TargetKind.NODE:
         return intent
     # Any pod on the node can be the reason why its drain has stopped, so reasons are checked too.
@@ -55,6 +60,27 @@ def without_strangers(intent: Intent) -> Intent:
     is_about_recovery = intent.verdict in (Verdict.NOT_RECOVERED, Verdict.INCONCLUSIVE)
     seen = intent.seen if is_about_recovery else _withhold(intent.seen, known)
     return replace(intent, detail=_withhold(intent.detail, known), seen=seen, steps=tuple(steps))
+
+
+def _without_alerts(intent: Intent) -> Intent:
+    """Hide the alert of another namespace, and whichever stopped the action.
+
+    An alert is often named after its workload.
+    """
+
+    def hide(text: str) -> str:
+        return _FIRING_ALERT.sub("(chaosd history names the alert)", text)
+
+    if fault := intent.fault:
+        intent = intent.with_fault(replace(fault, detail=hide(fault.detail)))
+    alert = intent.other_alert
+    return replace(
+        intent,
+        other_alert=alert and replace(alert, name=None, namespace=None),
+        detail=hide(intent.detail),
+        seen=hide(intent.seen),
+        steps=tuple(replace(step, detail=hide(step.detail)) for step in intent.steps),
+    )
 
 
 def _withhold(reason: str, known: Collection[str]) -> str:

@@ -9,6 +9,7 @@ from chaosd.config.model import Action
 from chaosd.history.times import Times
 from chaosd.ledger.ledger import UNKNOWN, EtcdCost, Revision
 from chaosd.ledger.node_pods import NodePods
+from chaosd.ledger.other_alert import OtherAlert
 from chaosd.ledger.shown import Shown
 
 _Time = Annotated[datetime, Meta(tz=True)]
@@ -66,6 +67,8 @@ class KillFields(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The healthy workloads that lost all their pods with a node, with the number of those."""
     node_pods: NodePods | None = None
     """What became of a node's pods. None for other victims, or if that is unknown."""
+    other_alert: OtherAlert | None = None
+    """None unless an alert of another namespace fired. Up to 0.6.0, that was a failed probe."""
 
     @property
     def left(self) -> dict[str, tuple[str, ...]]:

@@ -107,6 +107,12 @@ class Kill(KillFields, frozen=True):
         has_come_back = self.shown.partial_drain and self.fate_of(workload).returned
         return FailureKind.EVICT if has_come_back else self.kind
 
+    def has_failed_probe(self, workload: str) -> bool:
+        """Whether a probe or an alert withholds the pass of one of the workloads that were hit."""
+        alert = self.other_alert
+        is_doubted = alert and (alert.is_before(self.seconds) or alert.has_hit(workload))
+        return bool(self.failed_probes or is_doubted)
+
     def keeps_data(self, workload: str) -> bool:
         """Whether one of the workloads that were hit keeps data."""
         return workload in self.with_data or keeps_data(WorkloadKey.parse(workload))
@@ -162,6 +168,7 @@ class Kill(KillFields, frozen=True):
             has_found_no_node=intent.has_found_no_node,
             outages=_outages_caused(intent, taken),
             node_pods=intent.node_pods and intent.node_pods.without_notes(),
+            other_alert=intent.other_alert,
         )
 
 

@@ -363,7 +363,8 @@ class Activity(Struct, frozen=True, rename="camel"):
             _MAX_POLICIES_IN_LEASE, self.next_slots.items(), key=lambda item: item[1]
         )
         probes = self.probes and {
-            name: _truncate(answer, _MAX_ANSWER_LENGTH) for name, answer in self.probes.items()
+            name: replace(_truncate(answer, _MAX_ANSWER_LENGTH), alerts=())
+            for name, answer in self.probes.items()
         }
         shortened = replace(self, attempts=attempts, next_slots=dict(soonest), probes=probes)
         if len(self.policies or ()) > _MAX_POLICY_NAMES:

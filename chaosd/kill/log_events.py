@@ -25,6 +25,7 @@ class IntentEvent(StrEnum):
     PUT_BACK_UNWRITTEN = "put back, unwritten"
     CLEARED_UP = "cleared up"
     PROBE_FAILED = "a probe failed"
+    OTHER_ALERT = "an alert of another namespace fired"
     SHOWED = "showed"
     TRAFFIC_NOT_COUNTED = "real traffic not counted"
     FAILOVER_MEASURED = "failover measured"

@@ -1,14 +1,18 @@
 """Which kills a failing probe is put on, and for which its ``onFailure`` applies. Pure."""
 
-from collections.abc import Mapping, Sequence
+import math
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.config.model import Configuration, Probe, ProbeTime
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import PROBED, Intent, Ledger, Result, StepState
-from chaosd.probes.judge import Answer, failures, probes_of_policy
+from chaosd.ledger.other_alert import MAX_NAME_LENGTH, OtherAlert
+from chaosd.ledger.rules import put_intent
+from chaosd.probes.judge import ALERTS, Alert, Answer, failures, probes_of_policy
 
 
 def probe_phase(intent: Intent, now: datetime) -> ProbeTime | None:
@@ -58,13 +62,64 @@ def new_probe_failures(
             for intent in ledger.all_intents()
             if probe in probes_of_policy(configuration, intent.policy)
         ]
-        blamed = {intent.id for intent in _blamed_kills(intents, probe, since, now)}
+        blamed = _blame(answers[name], intents, probe, now)
         for failure in of_probe:
             if failure.intent.id in blamed:
-                new.append(replace(failure, is_blamed=True))
+                new.append(replace(failure, detail=blamed[failure.intent.id], is_blamed=True))
             elif _needs_precaution(failure, intents, since, now):
                 new.append(failure)
     return sorted(new, key=lambda failure: not failure.is_blamed)
+
+
+def _blame(
+    answer: Answer, intents: Sequence[Intent], probe: Probe, now: datetime
+) -> dict[str, str]:
+    """Return what each blamed kill is blamed for, by its id."""
+    if not answer.alerts:
+        return {it.id: answer.detail for it in _blamed_kills(intents, probe, answer.since, now)}
+    blamed: dict[str, str] = {}
+    # Each alert has its own suspects: it may have begun after another, or in another namespace.
+    for alert in answer.alerts:
+        concerned = [intent for intent in intents if alert.concerns(intent.victim.namespace)]
+        for intent in _blamed_kills(concerned, probe, alert.began, now):
+            blamed.setdefault(intent.id, alert.detail)
+    return blamed
+
+
+def new_other_alerts(
+    configuration: Configuration, ledger: Ledger, answers: Mapping[str, Answer], now: datetime
+) -> Iterator[tuple[Intent, OtherAlert]]:
+    """Yield the kills whose record lacks something of other namespaces' alerts, with the update."""
+    for intent in ledger.all_intents():
+        phase = probe_phase(intent, now)
+        if phase is None or intent.is_abridged:
+            continue
+        failing = failures(configuration, intent.policy, answers, now, phase)
+        if not any(probe.name == ALERTS for probe, _ in failing):
+            continue
+        others = [it for it in answers[ALERTS].alerts if not it.concerns(intent.victim.namespace)]
+        if others and (noted := _add_alerts(intent, others)) != intent.other_alert:
+            yield intent, noted
+
+
+def _add_alerts(intent: Intent, oldest_first: Sequence[Alert]) -> OtherAlert:
+    """Keep the alert that began first, because it decides whether the kill can pass."""
+    alert, known = oldest_first[0], intent.other_alert
+    began = math.floor((alert.began - intent.reserved_at).total_seconds())
+    first = OtherAlert(began, alert.name[:MAX_NAME_LENGTH], alert.namespaces[0][:MAX_NAME_LENGTH])
+    if known and known.began <= began:
+        first = known
+    lost_pods = {WorkloadKey.parse(workload).namespace for workload in intent.taken}
+    hit = lost_pods & {namespace for each in oldest_first for namespace in each.namespaces}
+    return replace(first, hit=tuple(sorted(hit.union(known.hit if known else ()))))
+
+
+def note_other_alert(ledger: Ledger, intent_id: str, alert: OtherAlert) -> Ledger:
+    """Store what :func:`new_other_alerts` has found."""
+    intent = ledger.find(intent_id)
+    if intent is None or intent.is_abridged:
+        return ledger
+    return put_intent(ledger, replace(intent, other_alert=alert))
 
 
 def _blamed_kills(

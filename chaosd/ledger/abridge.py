@@ -91,6 +91,7 @@ def _abridged(outcome: Intent) -> Intent:
         chosen={},
         outages={},
         node_pods=None,
+        other_alert=None,
         shown=Shown(),
         revision=UNKNOWN,
         helper=None,

@@ -98,6 +98,7 @@ def bound_intent(intent: Intent, most: int = MAX_TEXT_BYTES) -> Intent:
         ended_by=clip(intent.ended_by, most),
         probes=_clip_all(intent.probes, most),
         stopped_by_probes=_clip_all(intent.stopped_by_probes),
+        other_alert=_clip_all(intent.other_alert),
         undo=undo and replace(undo, detail=clip(undo.detail, most)),
         freeze=freeze
         and replace(freeze, detail=clip(freeze.detail, most), probe=_clip_all(freeze.probe)),

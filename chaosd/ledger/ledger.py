@@ -20,6 +20,7 @@ from chaosd.ledger.broken import BrokenPod
 from chaosd.ledger.cascades import CascadePlacebos
 from chaosd.ledger.failing_checks import FailingCheck
 from chaosd.ledger.node_pods import NodePods
+from chaosd.ledger.other_alert import OtherAlert
 from chaosd.ledger.refusing_hosts import HostRefusal
 from chaosd.ledger.shown import Shown
 from chaosd.ledger.turns import Turn
@@ -420,6 +421,8 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     """What became of the pods of its node; None for other victims."""
     concluded: tuple[_Time, int] | None = None
     """The time of the verdict or revision whose conclusion was last logged, and in which term."""
+    other_alert: OtherAlert | None = None
+    """None unless an alert of another namespace has fired. Its own alerts are among ``probes``."""
 
     def __post_init__(self) -> None:
         """Reject malformed workload names here, because every reader parses them."""

@@ -12,7 +12,7 @@ from msgspec import Meta, Struct
 from chaosd.calls import Answered, AnswerTooLarge, CallFailed, Forbidden, Unanswered
 from chaosd.config.model import Alertmanager, Prometheus
 from chaosd.http import MAX_BODY_BYTES, UNREADABLE, Client, Deadline, printable_line, url_origin
-from chaosd.probes.judge import AlertQuestion, Series, State, evaluate_alerts
+from chaosd.probes.judge import AlertQuestion, Reading, Series, State, evaluate_alerts
 from chaosd.probes.matchers import (
     Labels,
     added_to_default,
@@ -176,7 +176,7 @@ def _list_rules(client: Client, server: Prometheus) -> list[_Rule]:
 
 def ask_alertmanager(
     client: Client, server: Alertmanager, question: AlertQuestion, deadline: Deadline
-) -> tuple[State, str]:
+) -> Reading:
     """Whether an alert that counts is firing, also a silenced one. Raises CallFailed."""
     where = f"Alertmanager at {url_origin(server.url)}"
 
@@ -189,19 +189,16 @@ def ask_alertmanager(
         with suppress(AnswerTooLarge):  # then it has plenty
             if not alerts(*select_cluster(question.cluster_labels)):
                 scope = f"with {question.cluster_labels}" if question.cluster_labels else "at all"
-                return State.UNKNOWN, _NO_ALERTS.format(scope=scope)
+                return Reading(State.UNKNOWN, _NO_ALERTS.format(scope=scope))
         # Asked last, so that a restart between the requests shows too.
         started = _read_start(client, server, where, deadline)
         if started and question.now - started < _REFILL:
-            return State.UNKNOWN, _JUST_STARTED.format(
-                until=local(started + _REFILL, question.zone)
-            )
+            until = local(started + _REFILL, question.zone)
+            return Reading(State.UNKNOWN, _JUST_STARTED.format(until=until))
     series = [
         Series(
-            {
-                "alertname": printable_line(alert.labels.get("alertname", "without a name")),
-                "severity": alert.labels.get("severity", ""),
-            },
+            {"alertname": "without a name"}
+            | {label: printable_line(value) for label, value in alert.labels.items()},
             alert.starts_at.timestamp(),
         )
         for alert in firing

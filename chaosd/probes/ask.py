@@ -22,6 +22,7 @@ from chaosd.probes.judge import (
     ALERTS,
     NO_ALERTS,
     AlertQuestion,
+    Reading,
     Series,
     State,
     evaluate_alerts,
@@ -188,8 +189,8 @@ def _parse_number(text: str) -> float:
         return math.nan
 
 
-def _unknown(error: CallFailed) -> tuple[State, str]:
-    return State.UNKNOWN, printable_line(str(error)) or type(error).__name__
+def _unknown(error: CallFailed) -> Reading:
+    return Reading(State.UNKNOWN, printable_line(str(error)) or type(error).__name__)
 
 
 class ProbeChecker:
@@ -202,8 +203,8 @@ class ProbeChecker:
         self._now = now
         self._rules = RuleCheck(self._client)
 
-    def ask(self, configuration: Configuration, probe: Probe) -> tuple[State, str]:
-        """Check a probe now, and return its state and a detail. A failed call doesn't raise."""
+    def ask(self, configuration: Configuration, probe: Probe) -> Reading:
+        """Check a probe now. A failed call doesn't raise."""
         deadline = Deadline(_TIMEOUT)
         try:
             if probe.url:
@@ -211,11 +212,11 @@ class ProbeChecker:
             if probe.name == ALERTS:
                 return self._ask_for_alerts(configuration, probe, deadline)
             if configuration.prometheus is None:
-                return State.UNKNOWN, "the configuration doesn't say where Prometheus is"
+                return Reading(State.UNKNOWN, "the configuration doesn't say where Prometheus is")
             result = query(self._client, configuration.prometheus, probe.query, deadline)
         except CallFailed as error:
             return _unknown(error)
-        return evaluate_probe(probe, result.series, result.warnings)
+        return Reading(*evaluate_probe(probe, result.series, result.warnings))
 
     def close(self) -> None:
         """Close idle connections."""
@@ -223,7 +224,7 @@ class ProbeChecker:
 
     def _ask_for_alerts(
         self, configuration: Configuration, probe: Probe, deadline: Deadline
-    ) -> tuple[State, str]:
+    ) -> Reading:
         """An alert in either Alertmanager or Prometheus counts. One of them must see alerts."""
         prometheus = configuration.prometheus
         alertmanager = configuration.alertmanager
@@ -248,7 +249,8 @@ class ProbeChecker:
                 verdicts.append(ask(deadline))
             except CallFailed as error:
                 verdicts.append(_unknown(error))
-        return min(verdicts, key=lambda verdict: _WORST_FIRST.index(verdict[0]))
+        worst = min(verdicts, key=lambda verdict: _WORST_FIRST.index(verdict.state))
+        return worst._replace(alerts=tuple(alert for each in verdicts for alert in each.alerts))
 
     def _ask_prometheus_for_alerts(
         self,
@@ -258,18 +260,18 @@ class ProbeChecker:
         deadline: Deadline,
         *,
         alone: bool,
-    ) -> tuple[State, str]:
+    ) -> Reading:
         result = query(self._client, server, probe.query, deadline)
         series = [series for series in result.series if series != NO_ALERTS]
         now = question.now
-        state, detail = evaluate_alerts(series, result.warnings, question)
-        doubtful = alone and state is State.HOLDS
+        reading = evaluate_alerts(series, result.warnings, question)
+        doubtful = alone and reading.state is State.HOLDS
         has_alerts = NO_ALERTS not in result.series
         if doubtful and (why := self._rules.find_problem(server, now, has_alerts=has_alerts)):
-            return State.UNKNOWN, why
-        return state, detail
+            return Reading(State.UNKNOWN, why)
+        return reading
 
-    def _check_url(self, probe: Probe, deadline: Deadline) -> tuple[State, str]:
+    def _check_url(self, probe: Probe, deadline: Deadline) -> Reading:
         """GET a probe's URL.
 
         A server that is down or hangs fails the probe. After a DNS or TLS error, the state is
@@ -281,13 +283,13 @@ class ProbeChecker:
             cause = error.__cause__
             if cause is None or isinstance(cause, ssl.SSLError | socket.gaierror):
                 raise
-            return State.FAILS, printable_line(str(error))
+            return Reading(State.FAILS, printable_line(str(error)))
         detail = f"{url_origin(probe.url)} answers {reply.status}"
         if 300 <= reply.status < 400:
-            return State.UNKNOWN, f"{detail}, a redirect, which isn't followed"
+            return Reading(State.UNKNOWN, f"{detail}, a redirect, which isn't followed")
         if reply.status in (401, 403):
-            return State.UNKNOWN, f"{detail}: {explain_refusal(probe, reply)}"
-        return State.HOLDS if 200 <= reply.status < 300 else State.FAILS, detail
+            return Reading(State.UNKNOWN, f"{detail}: {explain_refusal(probe, reply)}")
+        return Reading(State.HOLDS if 200 <= reply.status < 300 else State.FAILS, detail)
 
 
 class ProbeHost(Protocol):
@@ -358,10 +360,10 @@ class ProbeWatch:
         probe = question[1]
         at = host.clock.now()
         boot = host.clock.boot()
-        state, detail = self._asker.ask(configuration, probe)
+        state, detail, alerts = self._asker.ask(configuration, probe)
         with self._lock:
             if question in self._due:
                 answers = host.probes.answers or {}
-                answer = next_answer(answers.get(probe.name), state, detail, at)
+                answer = next_answer(answers.get(probe.name), state, detail, at, alerts)
                 host.probes.answers = {**answers, probe.name: answer}
                 self._due[question] = boot + EVERY

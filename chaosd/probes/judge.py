@@ -10,8 +10,10 @@ from collections.abc import Container, Iterator, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from enum import StrEnum
 from itertools import islice
+from typing import NamedTuple
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd.config.model import Configuration, Probe, ProbeTime, Prometheus
 from chaosd.probes.matchers import added_to_default, select_alerts, select_cluster
@@ -35,6 +37,8 @@ _UNIX_TIMES = range(1_000_000_000, 10_000_000_000)  # in Unix seconds; ALERTS it
 _STANDING = timedelta(days=1)
 """An alert that has fired for longer is probably no incident."""
 _MAX_LEFT_OUT = 5
+_NAMESPACE_ENDINGS = ("namespace", "namespace_name")
+"""How the labels end that name one, such as ``exported_namespace`` and ``k8s_namespace_name``."""
 
 
 class State(StrEnum):
@@ -59,7 +63,30 @@ NO_ALERTS = Series({"absent": "ALERTS"}, 1)
 """What the query for alerts gives when there is none at all, not even a pending one."""
 
 
-class Answer(Struct, frozen=True):
+class Alert(Struct, frozen=True):
+    """A serious alert that is firing. Without ``namespaces``, it is about the whole cluster."""
+
+    name: str
+    namespaces: tuple[str, ...]
+    """All that its labels name. That of the exporter, such as a gateway, tends to come last."""
+    began: datetime
+    """By its server, or else when chaosd first saw it."""
+    detail: str
+
+    def concerns(self, namespace: str) -> bool:
+        """Whether it is about this namespace, or about the whole cluster."""
+        return not self.namespaces or namespace in self.namespaces
+
+
+class Reading(NamedTuple):
+    """What one check of a probe showed."""
+
+    state: State
+    detail: str
+    alerts: tuple[Alert, ...] = ()
+
+
+class Answer(Struct, frozen=True, omit_defaults=True):
     """A probe's newest result. It was checked ``at`` that time, and has had this state
     ``since``."""
 
@@ -67,6 +94,8 @@ class Answer(Struct, frozen=True):
     detail: str
     at: datetime
     since: datetime
+    alerts: tuple[Alert, ...] = ()
+    """Oldest first. Only the probe for alerts has any."""
 
 
 def probes(configuration: Configuration) -> tuple[Probe, ...]:
@@ -158,23 +187,33 @@ class AlertQuestion(Struct, frozen=True):
 
 def evaluate_alerts(
     results: Sequence[Series], warnings: Sequence[str], question: AlertQuestion
-) -> tuple[State, str]:
+) -> Reading:
     """Whether one of these series is an alert. The value of each is the time when it began."""
     alerts = sorted((series for series in results if "alertname" in series.labels), key=_by_age)
     if not alerts:
         if results:
-            return State.UNKNOWN, _explain_silence(question.cluster_labels)
-        return _unknown_if_warned(warnings) or (State.HOLDS, "no serious alert is firing")
+            return Reading(State.UNKNOWN, _explain_silence(question.cluster_labels))
+        return Reading(*_unknown_if_warned(warnings) or (State.HOLDS, "no serious alert is firing"))
     # An alert that the user's own matchers select is serious, with or without a severity.
     is_chosen = added_to_default(question.matchers) is None
     serious = [alert for alert in alerts if is_chosen or alert.labels.get("severity")]
-    since, name = _by_age((serious or alerts)[0])
-    detail = f"the alert {name} is firing"
-    if not math.isinf(since):
-        detail += f" since {local(datetime.fromtimestamp(since, UTC), question.zone)}"
+    detail = _read_alert((serious or alerts)[0], question).detail
     if others := len({alert.labels["alertname"] for alert in alerts}) - 1:
         detail += f" (and {several(others, 'more alert')})"
-    return State.FAILS if serious else State.UNRATED, detail + _advise_on_standing(alerts, question)
+    detail += _advise_on_standing(alerts, question)
+    firing = tuple(_read_alert(series, question) for series in serious)
+    return Reading(State.FAILS if serious else State.UNRATED, detail, firing)
+
+
+def _read_alert(series: Series, question: AlertQuestion) -> Alert:
+    since, name = _by_age(series)
+    began, detail = question.now, f"the alert {name} is firing"
+    if not math.isinf(since):
+        began = datetime.fromtimestamp(since, UTC)
+        detail += f" since {local(began, question.zone)}"
+    labels = sorted(series.labels.items())
+    namespaces = (value for label, value in labels if value and label.endswith(_NAMESPACE_ENDINGS))
+    return Alert(name, tuple(dict.fromkeys(namespaces)), began, detail)
 
 
 def _explain_silence(cluster_labels: str) -> str:
@@ -203,10 +242,18 @@ def _advise_on_standing(alerts: Sequence[Series], question: AlertQuestion) -> st
     return f". To leave out what has fired for over a day, set {question.key}: '{in_yaml}'"
 
 
-def next_answer(previous: Answer | None, state: State, detail: str, at: datetime) -> Answer:
-    """Build the next answer, and keep ``since`` if the state is unchanged."""
+def next_answer(
+    previous: Answer | None, state: State, detail: str, at: datetime, alerts: Sequence[Alert] = ()
+) -> Answer:
+    """Build the next answer. It keeps since when the state has held, and each alert has fired."""
     since = previous.since if previous and previous.state is state else at
-    return Answer(state, detail, at, since)
+    known = {(it.name, it.namespaces): it.began for it in previous.alerts} if previous else {}
+    distinct: dict[tuple[str, tuple[str, ...]], Alert] = {}
+    for alert in sorted(alerts, key=lambda alert: alert.began):
+        key = (alert.name, alert.namespaces)
+        distinct.setdefault(key, replace(alert, began=min(alert.began, known.get(key, at))))
+    oldest_first = sorted(distinct.values(), key=lambda alert: alert.began)
+    return Answer(state, detail, at, since, tuple(oldest_first))
 
 
 def against_kill(

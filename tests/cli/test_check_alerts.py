@@ -19,7 +19,7 @@ def test_they_print_the_whole_setting_that_leaves_it_out(
     began = (shop.now - timedelta(days=2)).timestamp()
     firing = [Series({"alertname": "KubeSchedulerDown", "severity": "critical"}, began)]
     question = AlertQuestion("prometheus.alerts", DEFAULT_ALERTS, shop.now, "UTC")
-    answer = next_answer(None, *evaluate_alerts(firing, (), question), shop.now)
+    answer = next_answer(None, *evaluate_alerts(firing, (), question)[:2], shop.now)
     shop.write(shop.holding())
     lease = shop.connection.lease.read()
     assert lease is not None

@@ -28,6 +28,7 @@ from chaosd.ledger.ledger import (
     Victim,
 )
 from chaosd.ledger.node_pods import Fate, NodePods, Wait
+from chaosd.ledger.other_alert import OtherAlert
 from chaosd.ledger.rules import REQUEST_LIFETIME
 from chaosd.ledger.shown import Shown, Weakness
 from chaosd.ledger.witnessed import Baseline, Counters
@@ -209,6 +210,7 @@ def evil(scene: Scene) -> dict[str, list[Any]]:
         "uids": [{"kube-system/Deployment/keep": "x"}],
         "probes": [{"x": "x"}],
         "stopped_by_probes": [("x",)],
+        "other_alert": [OtherAlert(-(10**9), "x", "kube-system", ("kube-system",))],
         "generation": [10**9],
         "took": [{"kube-system/Deployment/keep": ("x",)}],
         "shown": [Shown((Weakness("x", "x"),), {"x": "x"}, "x")],

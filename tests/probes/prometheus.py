@@ -33,4 +33,4 @@ def ask(server: Prometheus, alerts: str = model.DEFAULT_ALERTS) -> tuple[State, 
     whole = configured(prometheus=model.Prometheus(url=server.url, alerts=alerts))
     (ready,) = probes(whole)
     with closing(ProbeChecker()) as asker:
-        return asker.ask(whole, ready)
+        return asker.ask(whole, ready)[:2]

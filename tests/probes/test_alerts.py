@@ -51,7 +51,7 @@ def example(text: str, url: str) -> model.Configuration:
 def ask_for_alerts(configuration: model.Configuration, minutes_later: int = 6) -> tuple[State, str]:
     later = datetime.now(UTC) + timedelta(minutes=minutes_later)
     with closing(ProbeChecker(now=lambda: later)) as asker:
-        return asker.ask(configuration, probes(configuration)[0])
+        return asker.ask(configuration, probes(configuration)[0])[:2]
 
 
 def fire(url: str, name: str, severity: str) -> None:

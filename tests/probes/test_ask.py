@@ -31,7 +31,7 @@ def asker() -> Iterator[ProbeChecker]:
 def ask_prometheus(asker: ProbeChecker, url: str, **server: Any) -> tuple[State, str]:
     probe = Probe(name="errors", query="errors", expect="< 1")
     whole = configured(prometheus=Prometheus(url=url, **server), probes=(probe,))
-    return asker.ask(whole, probe)
+    return asker.ask(whole, probe)[:2]
 
 
 @pytest.mark.parametrize(("warning", "state"), [(HINT, State.HOLDS), (PARTIAL, State.UNKNOWN)])
@@ -47,7 +47,7 @@ def test_a_prometheus_hint_does_not_count_as_missing_data(
 
 
 def ask_url(asker: ProbeChecker, url: str, **more: Any) -> tuple[State, str]:
-    return asker.ask(configured(), Probe(name="shop", url=url, **more))
+    return asker.ask(configured(), Probe(name="shop", url=url, **more))[:2]
 
 
 @named_rows(

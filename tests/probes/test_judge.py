@@ -76,7 +76,7 @@ def test_the_oldest_alert_is_named_with_its_time() -> None:
         Series({"alertname": "Timeless"}, 1e300),
     ]
     question = AlertQuestion("prometheus.alerts", 'team="shop"', START, "Europe/Berlin")
-    state, detail = evaluate_alerts(firing, (), question)
+    state, detail, _ = evaluate_alerts(firing, (), question)
     assert state is State.FAILS
     since = "Wed 2026-03-04 10:00:00 Europe/Berlin"
     assert detail == f"the alert KubeAPIDown is firing since {since} (and 2 more alerts)"

@@ -70,7 +70,7 @@ def test_no_error_contains_a_secret(checker: ProbeChecker, file: Path) -> None:
         (alerts,) = probes(configuration)
         assert "who is [redacted]?" in checker.ask(configuration, alerts)[1]
         file.write_text(f"{SECRET}\r\nHost: other")
-        state, detail = checker.ask(configuration, alerts)
+        state, detail, _ = checker.ask(configuration, alerts)
     assert (state, len(stub.requests)) == (State.UNKNOWN, 1)
     assert detail == f"{file} must hold the value of Authorization as one ASCII line"
 

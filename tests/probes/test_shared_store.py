@@ -5,12 +5,13 @@ import time
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 
 import pytest
 
 from chaosd.config import model
 from chaosd.probes.ask import ProbeChecker
-from chaosd.probes.judge import State, probes
+from chaosd.probes.judge import Reading, State, probes
 from tests.support import plain_http
 from tests.support.scenes.scene import configured
 from tests.support.waiting import until
@@ -23,7 +24,7 @@ ODD = r"eu.1 (a\b)"
 SENDING = ("eu", "us", ODD)
 SILENT_FOR = {"gone": 1200, "just-gone": 330}
 ALERTS = [
-    {"alertname": "Own", "severity": "page", "cluster": "eu"},
+    {"alertname": "Own", "severity": "page", "cluster": "eu", "namespace": "shop"},
     {"alertname": "Other", "severity": "page", "cluster": "us"},
     {"alertname": "Odd", "severity": "page", "cluster": ODD},
     {"alertname": "Alike", "severity": "page", "cluster": ODD.replace(".", "-")},
@@ -55,7 +56,7 @@ def urls(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Urls]:
         yield store.url, url
 
 
-def ask(urls: Urls, server: str, cluster_labels: str, name: str) -> tuple[State, str]:
+def ask(urls: Urls, server: str, cluster_labels: str, name: str) -> Reading:
     """Ask one server whether the alert ``name`` is firing."""
     alerts = f'alertname="{name}"'
     is_own = server == "prometheus"
@@ -66,7 +67,7 @@ def ask(urls: Urls, server: str, cluster_labels: str, name: str) -> tuple[State,
         alertmanager=None if is_own else model.Alertmanager(urls[1], alerts),
     )
     with closing(ProbeChecker(now=lambda: datetime.now(UTC) + timedelta(minutes=6))) as asker:
-        return asker.ask(configuration, probes(configuration)[0])[:2]
+        return asker.ask(configuration, probes(configuration)[0])
 
 
 @pytest.mark.parametrize("server", ["prometheus", "alertmanager"])
@@ -85,7 +86,7 @@ def test_only_the_alerts_of_other_clusters_are_left_out(
     urls: Urls, server: str, cluster_labels: str, counted: set[str]
 ) -> None:
     for name in ("Own", "Other", "Odd", "Alike", "Global"):
-        state, detail = ask(urls, server, cluster_labels, name)
+        state, detail, _ = ask(urls, server, cluster_labels, name)
         assert state is (State.FAILS if name in counted else State.HOLDS), (name, detail)
 
 
@@ -94,18 +95,23 @@ def test_only_the_alerts_of_other_clusters_are_left_out(
 def test_a_cluster_without_fresh_samples_gets_no_all_clear(
     urls: Urls, server: str, cluster: str
 ) -> None:
-    state, detail = ask(urls, server, f'cluster="{cluster}"', "Other")
+    state, detail, _ = ask(urls, server, f'cluster="{cluster}"', "Other")
     assert state is State.UNKNOWN
     assert f'no samples of up{{cluster="{cluster}"}}' in detail
 
 
-def test_the_watchdog_of_another_cluster_gives_no_all_clear(tmp_path, urls: Urls) -> None:
+@pytest.mark.parametrize("server", ["prometheus", "alertmanager"])
+def test_an_alert_comes_with_its_namespace(urls: Urls, server: str) -> None:
+    assert [alert.namespaces for alert in ask(urls, server, "", "Own").alerts] == [("shop",)]
+
+
+def test_the_watchdog_of_another_cluster_gives_no_all_clear(tmp_path: Path, urls: Urls) -> None:
     (tmp_path / "alertmanager.yaml").write_text("{route: {receiver: a}, receivers: [{name: a}]}")
     with alertmanager(tmp_path) as url:
         watchdog = {"labels": {"alertname": "Watchdog", "cluster": "us"}}
         plain_http.post(f"{url}/api/v2/alerts", json=[watchdog]).raise_for_status()
         until(lambda: plain_http.get(f"{url}/api/v2/alerts").json())
         assert ask((urls[0], url), "alertmanager", 'cluster="us"', "Own")[0] is State.HOLDS
-        state, detail = ask((urls[0], url), "alertmanager", 'cluster="eu"', "Own")
+        state, detail, _ = ask((urls[0], url), "alertmanager", 'cluster="eu"', "Own")
     assert state is State.UNKNOWN
     assert 'Alertmanager has none with cluster="eu"' in detail

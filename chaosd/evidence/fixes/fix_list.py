@@ -63,7 +63,7 @@ def fixes_of(workload: str, assessed: WorkloadAssessment) -> Iterator[Fix]:
         figures = describe_measurement(assessed.measurement)
         weaknesses.append(Weakness(assessed.failure_code, f"it {figures}"))
     # A probe is a query or URL in chaosd's configuration. After a recovery, ``why`` names only the
-    # probes that failed.
+    # probes that failed. Another namespace's alert isn't among them, and is no weakness.
     if assessed.has_failed_probe and assessed.recovered and assessed.why:
         weaknesses.append(Weakness(PROBE_FAILED, assessed.why))
     for weakness in weaknesses:

@@ -43,7 +43,7 @@ PHRASES: dict[Unjudged | Spared, str] = {
     Unjudged.NO_WITNESS: "not tested for data loss (run a witness)",
     Unjudged.ONLY_ENDPOINTS: "that got no test request (set chaosd.io/check-path)",
     Unjudged.ONLY_PROXY: "whose test may have reached only a proxy",
-    Unjudged.PROBE_FAILED: "for which a query or URL of chaosd's probes failed",
+    Unjudged.PROBE_FAILED: "in whose test an alert fired, or one of chaosd's probes failed",
     Unjudged.NOT_MEASURED: "that chaosd couldn't measure",
     Unjudged.SLOW_PODS: "whose remaining pods timed out (check their load and dependencies)",
     Unjudged.FORGIVEN: "whose failed recovery was withdrawn with chaosd forgive",

@@ -74,6 +74,7 @@ def describe_cost(kill: Kill, assessment: Assessment, workload: str) -> str:
     # The other excused workloads have their figures in their own results.
     clauses += _unblamed_harm(kill, assessment, workload, skipped=excused.keys() - {workload})
     clauses += _describe_caveats(kill, assessment)
+    clauses += _describe_other_alert(kill, workload)
     return " ".join(map(as_sentence, clauses))
 
 
@@ -316,6 +317,25 @@ def _was_serving_tested(assessed: WorkloadAssessment) -> bool:
     if assessed.worker and not assessed.witnessed:
         return False
     return assessed.coverage.basis not in (Basis.NOTHING, Basis.ENDPOINTS)
+
+
+def _describe_other_alert(kill: Kill, workload: str) -> Iterator[str]:
+    """Name the alert of another namespace, and say whether it counts."""
+    if (alert := kill.other_alert) is None:
+        return
+    subject = "an alert" if kill.planned else "an alert of another namespace"
+    if alert.name:
+        subject = f'the alert "{alert.name}" of namespace {alert.namespace}'
+    own_namespace = WorkloadKey.parse(workload).namespace
+    if alert.is_before(kill.seconds):
+        yield f"{subject} began before the recovery, so the kill may have caused it"
+    elif not alert.has_hit(workload):
+        yield f"{subject} began after the recovery, and doesn't count against this kill"
+    elif own_namespace:
+        yield f"an alert of its namespace, {own_namespace}, fired after the recovery"
+    else:
+        yield f"{subject} began after the recovery"
+        yield f"alerts fired in {several(len(alert.hit), 'namespace')} that lost pods"
 
 
 def _describe_caveats(kill: Kill, assessment: Assessment) -> Iterator[str]:

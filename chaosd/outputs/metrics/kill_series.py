@@ -9,7 +9,7 @@ from enum import StrEnum
 
 from msgspec.structs import replace
 
-from chaosd.evidence.assessment import Assessment, Caveat, assess
+from chaosd.evidence.assessment import Assessment, assess
 from chaosd.evidence.completeness import is_being_measured
 from chaosd.evidence.fleet.weekly_kills import list_checks_with_tries
 from chaosd.evidence.outcome import Outcome
@@ -174,7 +174,7 @@ def _outcome_labels(intent: Intent, kill: Kill, workload: str, now: datetime) ->
     assessment = assess(kill)
     assessed = assessment.workloads.get(workload)
     if workload == kill.workload:
-        weakness = _with_failed_probe(_own_weakness(kill, assessment), kill, assessment)
+        weakness = _with_failed_probe(_own_weakness(kill, assessment), kill)
     else:
         weakness = (
             Weakness(NOT_SERVED, f"it {describe_measurement(assessed.measurement)}")
@@ -246,14 +246,12 @@ def _missed_deadline(assessed: WorkloadAssessment, subject: str = "it") -> Weakn
     return Weakness(assessed.failure_code, f"{subject} did not recover by its deadline{cause}")
 
 
-def _with_failed_probe(
-    weakness: Weakness | None, kill: Kill, assessment: Assessment
-) -> Weakness | None:
+def _with_failed_probe(weakness: Weakness | None, kill: Kill) -> Weakness | None:
     """Add the kill's failed probes, if any, to the weakness that its row shows.
 
     A row has one problem. The probe comes first in it, because a long label is clipped.
     """
-    if Caveat.PROBE_FAILED not in assessment.caveats:
+    if kill.unclear or not kill.failed_probes:
         return weakness
     probes = f"probe {listed(kill.failed_probes)} failed"
     if weakness is None:

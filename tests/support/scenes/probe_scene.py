@@ -4,7 +4,7 @@ from typing import Any
 
 from chaosd.config.model import Configuration, OnFailure, Probe
 from chaosd.probes.ask import EVERY, ProbeChecker, ProbeWatch
-from chaosd.probes.judge import State
+from chaosd.probes.judge import Reading, State
 from tests.support.scenes.process import Process
 from tests.support.scenes.scene import Scene, configured
 
@@ -14,8 +14,8 @@ class Monitoring(ProbeChecker):
 
     state = State.HOLDS
 
-    def ask(self, configuration: Configuration, probe: Probe) -> tuple[State, str]:
-        return self.state, "0.2, expected < 0.01"
+    def ask(self, configuration: Configuration, probe: Probe) -> Reading:
+        return Reading(self.state, "0.2, expected < 0.01")
 
 
 class Watched:

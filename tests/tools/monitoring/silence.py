@@ -13,7 +13,7 @@ from chaosd.config.model import DEFAULT_ALERTS, Configuration, Probe
 from chaosd.outputs.logs.reporter import Reporter
 from chaosd.outputs.metrics.metrics import Metrics
 from chaosd.probes.ask import ProbeChecker, ProbeWatch
-from chaosd.probes.judge import AlertQuestion, Series, State, evaluate_alerts
+from chaosd.probes.judge import AlertQuestion, Reading, Series, evaluate_alerts
 from chaosd.sandbox.cluster import Cluster
 from tests.support import scenarios
 from tests.support.daemon import Daemon
@@ -30,7 +30,7 @@ class StandingAlert(ProbeChecker):
         super().__init__()
         self._now = now
 
-    def ask(self, configuration: Configuration, probe: Probe) -> tuple[State, str]:
+    def ask(self, configuration: Configuration, probe: Probe) -> Reading:
         alert = Series({"alertname": "KubeSchedulerDown", "severity": "critical"}, 1.7e9)
         question = AlertQuestion("prometheus.alerts", DEFAULT_ALERTS, self._now(), "UTC")
         return evaluate_alerts([alert], (), question)
