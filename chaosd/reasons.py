@@ -883,17 +883,15 @@ class Code(OpenEnum):
     )
     CHECK_FAILS = ReasonFacts(
         code="checkFails",
-        predicate="has a check that fails without a kill",
-        step=(
-            "let chaosd reach its Service (see `chaosd explain WORKLOAD`), or correct the checked"
-            " path"
-        ),
+        predicate="has a page that fails without a kill",
+        step="fix that page, or correct its path (try it with `chaosd explain WORKLOAD --check`)",
         try_step="give --url an address that answers 2xx, without a login, redirect or cache",
         meanings={
             Table.WORKLOAD: (
-                "The check [failed without a kill](report.md#the-queue). Correct"
-                " its path, or let chaosd reach it."
+                "Its named page [mostly answered 5xx](report.md#no-kill-during-an-incident) before"
+                " the kill. Fix the page, or correct `chaosd.io/check-path`."
             ),
+            Table.NODE: "The named page of one of its workloads mostly answered 5xx.",
         },
     )
     NOTHING_TO_SHOW = ReasonFacts(

@@ -476,8 +476,8 @@ class Policy(Keys):
     """How long a workload (or node, or etcd cluster) is left alone after it has recovered."""
     spare_failed: types.Flag | None = None
     """Spare a workload from what it [didn't survive](report.md#skip-workloads-that-failed). By
-    default, chaosd repeats only the plain eviction of one pod, and only if the workload
-    recovered."""
+    default, chaosd repeats only the plain eviction of one pod, and only if a rollout has that
+    failure too: requests that are lost while a pod stops or starts."""
     dry_run: types.Flag = False
     """Decide and report, but kill nothing. `false` can't override a global `true`."""
     windows: Annotated[Windows, WrittenAs(WindowKeys)] = ALWAYS

@@ -14,6 +14,7 @@ def markdown() -> str:
         by_pass=_codes(row for row in rows if row.retest is Retest.PASSES),
         by_own_rule=_codes(row for row in rows if row.retest is Retest.FOLLOWS_OWN_RULE),
         in_release=_codes(row for row in rows if row.fix_place is FixPlace.RELEASE),
+        in_rollouts=_codes(row for row in rows if row.is_in_rollouts),
         causes=_codes(row for row in rows if row.explains is not Explains.NOTHING),
     )
 
