@@ -200,7 +200,8 @@ def test_a_lost_answer(when: str) -> None:
     )
     scene.run(400)
     workload = scene.cluster.get("deployments.apps", "shop", "web") or {}
-    assert (spec(scene), workload["metadata"].get("annotations") or {}) == (before, {})
+    revision = {"deployment.kubernetes.io/revision": "1"}  # the controller's own
+    assert (spec(scene), workload["metadata"]["annotations"]) == (before, revision)
 
 
 def test_a_kill_under_way_is_fenced_before_it_is_undone() -> None:
