@@ -214,7 +214,8 @@ def test_in_namespaced_mode_no_node_is_read():
     assert (len(scene.victims()), node_reads(scene.asked())) == (1, [])
 
 
-def test_a_node_that_may_not_be_read_stops_no_eviction():
+def test_a_node_that_may_not_be_read_stops_the_eviction():
+    """It may hold a veto."""
     scene = scene_of(policy())
 
     def deny():
@@ -224,7 +225,8 @@ def test_a_node_that_may_not_be_read_stops_no_eviction():
     scene.leader(through=hook)
     hook.arm(on_request=1)
     attempt(scene)
-    assert len(scene.victims()) == 1
+    assert scene.victims() == []
+    assert Code.UNREADABLE in only(scene).steps[-1].detail
 
 
 TWO = policy(take=Take(2))
