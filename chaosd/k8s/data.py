@@ -15,7 +15,7 @@ from chaosd.k8s.programs import (
     names_with,
 )
 from chaosd.k8s.roles import MAX_IMAGE_LENGTH, Role, names_of, role_of
-from chaosd.k8s.scheduling import required_terms
+from chaosd.k8s.scheduling import find_only_node, required_terms
 
 _CACHE = "memcached"
 """No restart keeps its data, and no claim would help."""
@@ -27,7 +27,6 @@ NODE_SERVICES = re.compile(
     r"(?:/.*)?"
 )
 """Host paths that are alike on every node, and so are no data of the pod."""
-_NODE_NAMES = ("kubernetes.io/hostname", "metadata.name")
 _STORES = names_with(Trait.STORE) - {_CACHE}
 _VOTERS = names_with(Trait.VOTES)
 _SCRATCH_PATH = re.compile(r"/+(tmp|run|dev/shm|var/(tmp|run|cache))(/|$)")
@@ -114,15 +113,9 @@ def _stays_behind(volume: Volume, pod: Pod) -> bool:
     """Whether a volume is a folder of the pod's node, and its replacement may get another node."""
     if volume.host_path is None or NODE_SERVICES.fullmatch(volume.host_path.path):
         return False
-    if not (pod.spec.node_selector or {}).keys().isdisjoint(_NODE_NAMES):
-        return False
     required = required_terms(pod.spec)
     terms = (required.node_selector_terms if required else None) or ()
-    rules = (*(terms[0].match_expressions or ()), *(terms[0].match_fields or ())) if terms else ()
-    return len(terms) != 1 or not any(
-        rule.key in _NODE_NAMES and rule.operator == "In" and len(rule.values or ()) == 1
-        for rule in rules
-    )
+    return find_only_node(pod.spec.node_selector, terms) is None
 
 
 def _name_executable(container: Container) -> str:

@@ -219,7 +219,7 @@ def names_with(trait: Trait) -> frozenset[str]:
 
 
 _STORES = names_with(Trait.STORE)
-_EDITIONS = frozenset(
+EDITIONS = frozenset(
     """server stack community enterprise ce oss ha native cluster sharded artemis galera repmgr
     xtradb""".split()
 )
@@ -232,7 +232,7 @@ def name_product(image: str) -> str:
     That is its last word, apart from editions and versions. So ``kafka-ui`` is a ``ui``.
     """
     words = re.split("[/-]", re.sub(":[^/]*$", "", image.partition("@")[0]))
-    return next((it for it in reversed(words) if not (it in _EDITIONS or it.isdigit())), "")
+    return next((it for it in reversed(words) if not (it in EDITIONS or it.isdigit())), "")
 
 
 def name_store_of_command(program: str) -> str | None:
@@ -243,4 +243,4 @@ def name_store_of_command(program: str) -> str | None:
 def is_store_image(name: str) -> bool:
     """Whether an image is a well-known data store, and not a tool for one, like ``kafka-ui``."""
     product, *rest = name.split("-")
-    return product in _STORES and _EDITIONS.issuperset(rest)
+    return product in _STORES and EDITIONS.issuperset(rest)

@@ -30,6 +30,7 @@ from chaosd.k8s.selector import (
 BLOCKING_EFFECTS = ("NoSchedule", "NoExecute")
 CORDON = Taint("node.kubernetes.io/unschedulable", effect="NoSchedule")
 """The scheduler treats a cordoned node as if it had this taint."""
+_HOSTNAME = "kubernetes.io/hostname"
 NodeSet = int
 
 
@@ -48,6 +49,23 @@ def required_terms(spec: NodeConstraints) -> NodeTerms | None:
     """Its required node affinity. None allows every node."""
     node_affinity = spec.affinity.node_affinity if spec.affinity else None
     return node_affinity.required if node_affinity else None
+
+
+def find_only_node(selector: Mapping[str, str] | None, terms: Iterable[NodeTerm]) -> str | None:
+    """The only node that a node selector, or the terms of an affinity, allow by its name."""
+    if node := (selector or {}).get(_HOSTNAME):
+        return node
+    nodes = set(map(_name_only_node, terms))
+    return nodes.pop() if len(nodes) == 1 else None
+
+
+def _name_only_node(term: NodeTerm) -> str | None:
+    for requirement in (*(term.match_expressions or ()), *(term.match_fields or ())):
+        values = requirement.values or ()
+        names_node = requirement.key in (_HOSTNAME, "metadata.name")
+        if names_node and requirement.operator == "In" and len(values) == 1:
+            return values[0]
+    return None
 
 
 def selector_text(labels: Mapping[str, str] | None, affinity: NodeTerms | None) -> str:

@@ -14,10 +14,18 @@ from chaosd.k8s.mesh import find_mesh
 from chaosd.k8s.meta import Object
 from chaosd.k8s.owner_keys import IGNORE_RISKS, read_written
 from chaosd.k8s.owner_values import accepts_risk, parse_list
-from chaosd.k8s.programs import PROGRAMS, STORE_COMMANDS, Role, Trait, is_store_image, names_with
+from chaosd.k8s.programs import (
+    EDITIONS,
+    PROGRAMS,
+    STORE_COMMANDS,
+    Role,
+    Trait,
+    is_store_image,
+    names_with,
+)
 from chaosd.k8s.roles import role_of
+from chaosd.k8s.scheduling import find_only_node
 from chaosd.k8s.workers import find_job_runner, find_scheduler, find_worker_hint
-from chaosd.risks.cluster import HOSTNAME
 from chaosd.risks.objects import Service, StatefulSet, Workload, is_metrics_name
 from chaosd.risks.pod_template import Container, Mount, TemplateSpec, Variable
 from chaosd.risks.ports import (
@@ -40,7 +48,6 @@ TELLING_KEYS = (IGNORE_RISKS, _KUBEBUILDER_LABEL, *_CLOUD_MANAGED_LABELS)
 """The labels and annotations of an object that anything here reads."""
 
 _STORES = names_with(Trait.STORE)
-_EDITIONS = frozenset({"server", "stack", "community", "ce", "oss", "ha", "native", "cluster"})
 _OTHER_STATEFUL = names_with(Trait.KEEPS_STATE)
 _STORE_PORTS = frozenset(
     {1433, 1521, 1883, 2181, 2379, 3306, 4222, 5432, 5672, 5984, 6333, 6379, 6650, 7687, 8983}
@@ -171,26 +178,14 @@ def describe_data(workload: Workload) -> str | None:
 
 def pinned_node(spec: TemplateSpec) -> str | None:
     """The only node that its pods may run on, if the manifest names one."""
-    if node := spec.node_name or (spec.node_selector or {}).get(HOSTNAME):
-        return node
-    nodes = {_only_node(term) for term in spec.node_terms}
-    return nodes.pop() if len(nodes) == 1 else None
-
-
-def _only_node(term: pods.NodeTerm) -> str | None:
-    for requirement in (*(term.match_expressions or ()), *(term.match_fields or ())):
-        values = requirement.values or ()
-        names_node = requirement.key in (HOSTNAME, "metadata.name")
-        if names_node and requirement.operator == "In" and len(values) == 1:
-            return values[0]
-    return None
+    return spec.node_name or find_only_node(spec.node_selector, spec.node_terms)
 
 
 def _product(container: Container) -> str:
     """The last word of its image that says what it is: ``mssql`` for ``mssql/server:2022``."""
     folder = container.image.partition("@")[0].rpartition("/")[0].rpartition("/")[2]
     words = container.image_words
-    return next((word for word in reversed(words) if word not in _EDITIONS), folder)
+    return next((word for word in reversed(words) if word not in EDITIONS), folder)
 
 
 def is_named_as_store(container: Container) -> bool:
