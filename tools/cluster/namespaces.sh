@@ -18,8 +18,8 @@
 # With E2E_KUBEADM=1, the control plane is that of kubeadm.sh, on three more nodes.
 #
 # Kubernetes and CoreDNS come from conda-forge, and are kept in .tools/cluster. tools/build.sh builds etcd
-# and Helm into .tools/bin. With E2E_MINIMAL=1, conda-forge's older Helm saves the minutes of that build.
-# Clusters with different DIRs share nothing else.
+# and Helm into .tools/bin. With E2E_MINIMAL=1, conda-forge's older Helm saves the minutes of that build,
+# and the nodes keep their images in memory. Clusters with different DIRs share nothing else.
 #
 # Each "machine" (hub, node1...) is a set of namespaces that one process holds. No link leads to the
 # host's network, so nothing can get out or pull an image, and the host's routes and firewall stay as
@@ -87,7 +87,7 @@ boot() {  # NAME: its cgroups lie below our own, so whatever limits us limits th
   (
     for group in "${groups[@]}"; do echo "$BASHPID" >"$group/cgroup.procs"; done
     # In a cgroup namespace each kubelet has a /kubepods of its own, and can't see the others'.
-    exec setsid env -i PATH="$PATH" E2E_KUBEADM="${E2E_KUBEADM:-}" \
+    exec setsid env -i PATH="$PATH" E2E_KUBEADM="${E2E_KUBEADM:-}" E2E_MINIMAL="${E2E_MINIMAL:-}" \
       unshare --fork --pid --mount --net --uts --ipc --cgroup bash "$SELF" "$DIR" _init "$name"
   ) </dev/null &>"$RUN/$name/init.log" &
   wait_for "$name" pid_of "$name"
@@ -158,6 +158,9 @@ node() {
   local name=$1 n=${1#node} home=$RUN/$1 place setting controller
   # Programs come from the host's file system; the places where they write are the node's own.
   for place in var/lib var/log; do mkdir -p "$home/$place"; mount --bind "$home/$place" "/$place"; done
+  if [[ -n ${E2E_MINIMAL:-} ]]; then  # on some disks, unpacking and removing an image takes minutes
+    mkdir -p /var/lib/containerd && mount -t tmpfs tmpfs /var/lib/containerd
+  fi
   mount -t tmpfs tmpfs /run
   mount -t sysfs -o ro sysfs /sys  # shows this node's links, and keeps kube-proxy from module settings
   mount -t tmpfs tmpfs /sys/fs/cgroup
