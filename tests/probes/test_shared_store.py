@@ -18,7 +18,7 @@ from tests.support.waiting import until
 from tests.tools.monitoring.alertmanager import alertmanager
 from tests.tools.monitoring.prometheus import Prometheus
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.realtime
 
 ODD = r"eu.1 (a\b)"
 SENDING = ("eu", "us", ODD)
