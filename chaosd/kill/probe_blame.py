@@ -7,7 +7,7 @@ from datetime import datetime
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.config.model import Configuration, Probe, ProbeTime
+from chaosd.config.model import Configuration, Probe, ProbeTime, TargetKind
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import PROBED, Intent, Ledger, Result, StepState
 from chaosd.ledger.other_alert import MAX_NAME_LENGTH, OtherAlert
@@ -80,10 +80,25 @@ def _blame(
     blamed: dict[str, str] = {}
     # Each alert has its own suspects: it may have begun after another, or in another namespace.
     for alert in answer.alerts:
-        concerned = [intent for intent in intents if alert.concerns(intent.victim.namespace)]
-        for intent in _blamed_kills(concerned, probe, alert.began, now):
+        concerned = [intent for intent in intents if _concerns(alert, intent)]
+        # It began when it became pending. A later kill may have been what made it fire.
+        fired = max(alert.began, answer.since)
+        suspects = [intent for intent in concerned if _is_suspect(intent, probe, fired, now)]
+        when_fired = (intent for intent in suspects if _is_under_way(intent, fired))
+        for intent in (*_blamed_kills(concerned, probe, alert.began, now), *when_fired):
             blamed.setdefault(intent.id, alert.detail)
     return blamed
+
+
+def _concerns(alert: Alert, intent: Intent) -> bool:
+    """Whether an alert is about a kill's victim. All rely on etcd and the control plane."""
+    # Their own alerts often have the namespace of an exporter.
+    is_shared = intent.target in (TargetKind.ETCD, TargetKind.CONTROL_PLANE)
+    return is_shared or alert.concerns(intent.victim.namespace)
+
+
+def _is_under_way(intent: Intent, at: datetime) -> bool:
+    return intent.reserved_at <= at <= (intent.closed_at or at)
 
 
 def new_other_alerts(
@@ -97,7 +112,7 @@ def new_other_alerts(
         failing = failures(configuration, intent.policy, answers, now, phase)
         if not any(probe.name == ALERTS for probe, _ in failing):
             continue
-        others = [it for it in answers[ALERTS].alerts if not it.concerns(intent.victim.namespace)]
+        others = [it for it in answers[ALERTS].alerts if not _concerns(it, intent)]
         if others and (noted := _add_alerts(intent, others)) != intent.other_alert:
             yield intent, noted
 
@@ -130,7 +145,7 @@ def _blamed_kills(
     begun = [intent for intent in suspects if intent.reserved_at <= since]
     if not begun:  # a probe is dated when it is asked, and a kill can begin before its answer
         return suspects
-    under_way = [intent for intent in begun if (intent.closed_at or since) >= since]
+    under_way = [intent for intent in begun if _is_under_way(intent, since)]
     return under_way or [max(begun, key=lambda intent: (intent.closed_at, intent.reserved_at))]
 
 

@@ -4,13 +4,23 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
+from msgspec import structs
 
-from chaosd.config.model import DEFAULT_ALERTS, Configuration, Policy, Probe, Prometheus, Select
+from chaosd.config.model import (
+    DEFAULT_ALERTS,
+    Configuration,
+    Policy,
+    Probe,
+    Prometheus,
+    Select,
+    TargetKind,
+)
 from chaosd.evidence.assessment import Caveat, assess_intent
 from chaosd.evidence.fixes.fix_list import fixes_after
 from chaosd.evidence.strangers import without_strangers
 from chaosd.evidence.wording.account import tell_intent
 from chaosd.ledger.ledger import Intent, Verdict
+from chaosd.ledger.rules import put_intent
 from chaosd.probes.ask import ProbeWatch
 from chaosd.probes.judge import AlertQuestion, Reading, Series, State, evaluate_alerts
 from chaosd.reasons import Code
@@ -46,7 +56,7 @@ class Alerts(Monitoring):
 class Tenants(Watched):
     """Two namespaces have pods on one node. New pods take 45 s to start."""
 
-    def __init__(self, *policies: Policy) -> None:
+    def __init__(self, *policies: Policy, later: tuple[Policy, ...] = ()) -> None:
         def fill(cluster: Cluster) -> None:
             cordon(cluster)
             scenarios.node(cluster, "n1", opt_in=True)
@@ -59,7 +69,7 @@ class Tenants(Watched):
                 scenarios.node(cluster, name)
 
         server = Prometheus(url="http://prometheus:9090")
-        configuration = configured(*policies, prometheus=server, helper=HELPER)
+        configuration = configured(*policies, *later, prometheus=server, helper=HELPER)
         super().__init__(Scene(configuration, fill, Timings(start=(45, 45))))
         self._alerts = Alerts(self.scene)
         self.watch = ProbeWatch(self.process.context, self._alerts, lambda do: do())
@@ -103,6 +113,27 @@ def test_a_later_alert_of_another_namespace_is_only_named_and_stops_kills() -> N
     told = 'The alert "BackupMissing" of namespace payroll began after the recovery'
     assert told in tell_intent(intent).cost
     assert codes(tenants.process.attempt()) == {Code.ALERT_FIRING}
+
+
+def test_an_alert_that_fires_during_a_kill_counts_although_it_was_pending_before() -> None:
+    tenants = Tenants(evicts(), later=(evicts("api"),))
+    tenants.wait(240)
+    pending_since = tenants.scene.now().timestamp()
+    tenants.wait(20)
+    assert not codes(tenants.process.attempt(policy="api"))
+    tenants.fire("ClusterErrors", pending_since)
+    tenants.wait(120)
+    judged = {it.workload: judge(it) for it in tenants.scene.ledger().all_intents()}
+    assert judged == {WEB: (False, True), API: (False, True)}
+
+
+@pytest.mark.parametrize("target", [TargetKind.ETCD, TargetKind.CONTROL_PLANE])
+def test_every_alert_concerns_a_kill_of_what_all_rely_on(target: TargetKind) -> None:
+    tenants = recovered(evicts())
+    intent = structs.replace(only(tenants.scene), target=target)
+    tenants.scene.rewrite(lambda ledger: put_intent(ledger, intent))
+    tenants.fire("etcdInsufficientMembers", namespace="monitoring")
+    assert (only(tenants.scene).other_alert, [*only(tenants.scene).probes]) == (None, ["alerts"])
 
 
 def test_one_that_began_before_the_recovery_withholds_the_pass_and_is_no_weakness() -> None:

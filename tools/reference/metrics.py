@@ -153,7 +153,7 @@ _LABELS: dict[str, str] = {
     "weakness": "the code of a weakness or a risk rule. Of a kill that showed none: `probeFailed`"
     " if a [probe](probes.md) failed, else empty",
     "problem": "what was seen, in a sentence; a probe that failed comes first",
-    "fix": "the title of the suggested fix, if there is one. `chaosd report` has the patch.",
+    "fix": "the title of the suggested fix, or where to read it. `chaosd report` has the patch.",
     "status": "[as in the report](output.md#results-and-other-fields). In `chaosd_workloads`:"
     " `weak` for `needsFix`, `survived` for `passed`, and `unmeasured` for `unjudged`",
     "cause": "the code of a weakness; `notServed-crash` and so on for failed requests that no"

@@ -327,7 +327,9 @@ def _describe_other_alert(kill: Kill, workload: str) -> Iterator[str]:
     if alert.name:
         subject = f'the alert "{alert.name}" of namespace {alert.namespace}'
     own_namespace = WorkloadKey.parse(workload).namespace
-    if alert.is_before(kill.seconds):
+    if alert.began < 0:
+        yield f"{subject} was pending before the kill, which may have made it fire"
+    elif alert.is_before(kill.seconds):
         yield f"{subject} began before the recovery, so the kill may have caused it"
     elif not alert.has_hit(workload):
         yield f"{subject} began after the recovery, and doesn't count against this kill"

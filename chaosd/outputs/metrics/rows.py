@@ -109,7 +109,8 @@ def weakness_labels(weakness: Weakness | None, workload: str) -> dict[str, str]:
     if weakness is None:
         return {"weakness": "", "problem": "", "fix": ""}
     facts = WEAKNESSES.get(weakness.code)
-    fix = facts.fix if facts else f"see chaosd report {workload}"
+    # A risk has no such title.
+    fix = facts.fix if facts else weakness.remedy and f"see chaosd report {workload}"
     return {
         "weakness": as_label(weakness.code),
         "problem": as_label(weakness.said),
