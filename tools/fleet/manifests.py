@@ -8,6 +8,7 @@ from chaosd.sandbox.objects import Json
 from tools.fleet.services import CHARTS, Service, Trait, Volume
 
 DEPLOYMENTS = "deployments.apps"
+_REPLICA_SETS = "replicasets.apps"
 _REVISION = "deployment.kubernetes.io/revision"
 _PORT = scenarios.HTTP["containerPort"]
 
@@ -30,12 +31,23 @@ def release(cluster: Cluster, service: Service) -> None:
     """Count its revision up. Its image stays, because 25,000 rollouts would take too long."""
     with cluster.edit(DEPLOYMENTS, service.namespace, service.name) as deployment:
         meta = deployment["metadata"]
-        revision = int(meta.get("annotations", {}).get(_REVISION, 0)) + 1
-        meta["annotations"] = {_REVISION: str(revision), **_annotations(service)}
+        meta.setdefault("annotations", {}).update(_annotations(service))
         if chart := service.design.chart:
             version = "1.4.2" if CHARTS[chart] in service.weaknesses else "1.5.0"
             meta["labels"]["helm.sh/chart"] = f"{chart}-{version}"
-        deployment["spec"]["template"]["spec"] |= _pod_spec(service)
+        old_spec = deployment["spec"]["template"]["spec"]
+        deployment["spec"]["template"]["spec"] = new_spec = old_spec | _pod_spec(service)
+    if new_spec == old_spec:  # otherwise the controller counts
+        count_release(cluster, service.namespace, service.name)
+
+
+def count_release(cluster: Cluster, namespace: str, name: str) -> None:
+    """Give a Deployment the next revision without a rollout. It copies that from its ReplicaSet."""
+    deployment = cluster.get(DEPLOYMENTS, namespace, name) or {}
+    for part in cluster.dependents_of(deployment["metadata"]["uid"], _REPLICA_SETS):
+        with cluster.edit(_REPLICA_SETS, namespace, part["metadata"]["name"]) as replica_set:
+            annotations = replica_set["metadata"]["annotations"]
+            annotations[_REVISION] = str(int(annotations[_REVISION]) + 1)
 
 
 def _annotations(service: Service) -> dict[str, str]:

@@ -19,6 +19,7 @@ from tests.evidence.services import DAY, Fleet
 from tests.support import scenarios
 from tests.support.scenes.results import change_setup, show
 from tests.support.scenes.scene import START, Scene, configured, policy
+from tools.fleet.manifests import count_release
 
 NAMES = ("api", "cart", "pay", "web")
 SELDOM = Every(timedelta(days=300))  # each attempt is begun by the test
@@ -28,14 +29,11 @@ def shop(cluster: Cluster) -> None:
     """Four workloads in their first release."""
     for name in NAMES:
         scenarios.deployment(cluster, "shop", name, 2, opt_in=True)
-        release(cluster, name, 1)
 
 
-def release(cluster: Cluster, name: str, number: int) -> None:
-    """The Deployment controller notes it so."""
-    with cluster.edit("deployments.apps", "shop", name) as item:
-        note = {"deployment.kubernetes.io/revision": str(number)}
-        item["metadata"].setdefault("annotations", {}).update(note)
+def release(scene: Scene, name: str) -> None:
+    count_release(scene.cluster, "shop", name)
+    scene.settle()
 
 
 def drawn(scene, process, times):
@@ -57,7 +55,7 @@ def test_the_least_tested_workload_comes_next(dry_run: bool) -> None:
     order = drawn(scene, process, 4)
     assert sorted(order) == [*NAMES]
     assert drawn(scene, process, 3) == order[:3]
-    release(scene.cluster, order[1], 2)
+    release(scene, order[1])
     assert drawn(scene, process, 2) == [order[1], order[3]]
     if not dry_run:
         outcomes = scene.ledger().outcomes.values()
@@ -73,6 +71,8 @@ def test_a_changed_setup_is_tested_first_only_after_a_finding():
     process = scene.leader()
     order = drawn(scene, process, 4)
     show(scene, f"shop/Deployment/{order[3]}", "failed")
+    for name in order[:2]:  # a new setup is a release too
+        release(scene, name)
     for name in order[2:]:
         change_setup(scene, name)
     assert drawn(scene, process, 2) == [order[3], order[0]]
