@@ -354,7 +354,8 @@ class _Writer:
         yield Field("hostNetwork", [True])
         yield Field("hostPID", [True], stops=True)
         yield Field("schedulerName", self.filled)
-        yield Field("terminationGracePeriodSeconds", [0, INT32, INT64])
+        yield Field("terminationGracePeriodSeconds", [0], stops=True)
+        yield Field("terminationGracePeriodSeconds", [1, INT32, INT64])
         yield Field(
             "nodeSelector", [{KEY: ""}, self.many_labels()], refused=[{ODD: ODD}], stops=True
         )

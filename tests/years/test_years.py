@@ -95,7 +95,7 @@ def test_nodes_are_killed_safely_beside_other_controllers(request: pytest.Fixtur
     if is_thorough:
         wanted |= {"pods taken by others: full", "pods taken by others: reboot", "reboots"}
     counts = Counter[str]()
-    for seed in (2, 33, 48, 53, 7, 58, 5, 12):
+    for seed in (71, 64, 80, 2, 33, 48, 53, 7):
         counts += lived(seed, 0.45 if is_thorough else 0.14, CrowdedYear)
         if counts.keys() >= wanted and not is_thorough:
             break

@@ -12,6 +12,7 @@ from chaosd.api_client.clock import ServerClock
 from chaosd.daemon.wiring import ExternalClients
 from chaosd.evidence.assessment import assess_intent
 from chaosd.ledger.ledger import Result
+from chaosd.ledger.rules import note_forgiven
 from chaosd.ledger.store import LedgerStore
 from chaosd.ledger.witness_rules import forgive_loss
 from chaosd.sandbox.cluster import Change
@@ -215,6 +216,8 @@ class Walk(World):
         )
         if bool(self.deeds) != (WEB in ledger.losses) or (self.deeds and not is_blamed):
             self.fail(f"after {self.deeds}, chaosd says {results} and {ledger.losses}")
+        # As `chaosd forgive` does: the loss is also a failure that isn't repeated.
+        store.change(lambda ledger: note_forgiven(ledger, WEB, self.now()))
         store.change(partial(forgive_loss, workload=WEB))
 
     def _told_truly(self) -> None:
