@@ -117,15 +117,15 @@ class Kills:
 
         return self.site.until(shown)[0]
 
-    def first(self, wanted: Callable[[ServiceCheck], bool]) -> Shown:
+    def first(self, wanted: Callable[[ServiceCheck], bool], workload: str = WEB) -> Shown:
         """That of the first kill whose check is ``wanted``. A busy machine may spoil a measurement,
         and the check then says so."""
         with self.site, self.daemon:
             for _ in range(5):
                 shown = self.next()
-                if wanted(shown.checks[WEB]):
+                if wanted(shown.checks[workload]):
                     return shown
-                assert shown.checks[WEB].served is Served.NOT_MEASURED, shown
+                assert shown.checks[workload].served is Served.NOT_MEASURED, shown
         raise AssertionError(shown)
 
 

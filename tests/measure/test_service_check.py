@@ -307,8 +307,8 @@ def test_the_eviction_of_a_pinned_pod_fails_at_the_service_that_it_empties(tmp_p
             with cluster.edit("pods", "shop", name) as pod:
                 pod["metadata"]["annotations"]["karpenter.sh/do-not-disrupt"] = "true"
 
-    shown = Kills(tmp_path, fill, EVICT).first(lambda check: check.served is Served.NO)
-    (check,) = shown.checks.values()
+    db = "shop/StatefulSet/db"
+    check = Kills(tmp_path, fill, EVICT).first(lambda it: it.served is Served.NO, db).checks[db]
     assert (check.service, check.cause) == ("db-writes", CheckCause.PINNED)
 
 
