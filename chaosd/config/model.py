@@ -636,6 +636,8 @@ class EtcdCluster(Keys):
         return f"{ETCD}/{self.name}"
 
 
+ALERTS = "alerts"
+"""The name of the ready-made probe for firing alerts."""
 DEFAULT_ALERTS = (
     'severity!~"(?i)none|debug|info(rmation(al)?)?|notice|warn(ing)?|ticket|low|minor|p[3-5]",'
     ' alertname!~"(?i)watchdog|heartbeat|.*deadmans?(switch|snitch)"'

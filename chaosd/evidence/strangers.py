@@ -13,7 +13,7 @@ from collections.abc import Collection
 
 from msgspec.structs import replace
 
-from chaosd.config.model import TargetKind
+from chaosd.config.model import ALERTS, TargetKind
 from chaosd.evidence.cascades import explain_hurt
 from chaosd.history.records import Kill
 from chaosd.k8s.meta import WorkloadKey
@@ -73,6 +73,10 @@ def _without_alerts(intent: Intent) -> Intent:
 
     if fault := intent.fault:
         intent = intent.with_fault(replace(fault, detail=hide(fault.detail)))
+    # Every alert counts against these kills, also a tenant's.
+    if intent.target in (TargetKind.ETCD, TargetKind.CONTROL_PLANE) and ALERTS in intent.probes:
+        probes = {**intent.probes, ALERTS: "an alert is firing, which chaosd history names"}
+        intent = replace(intent, probes=probes)
     alert = intent.other_alert
     return replace(
         intent,

@@ -7,12 +7,12 @@ from datetime import datetime
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.config.model import Configuration, Probe, ProbeTime, TargetKind
+from chaosd.config.model import ALERTS, Configuration, Probe, ProbeTime, TargetKind
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import PROBED, Intent, Ledger, Result, StepState
 from chaosd.ledger.other_alert import MAX_NAME_LENGTH, OtherAlert
 from chaosd.ledger.rules import put_intent
-from chaosd.probes.judge import ALERTS, Alert, Answer, failures, probes_of_policy
+from chaosd.probes.judge import Alert, Answer, failures, probes_of_policy
 
 
 def probe_phase(intent: Intent, now: datetime) -> ProbeTime | None:
@@ -82,11 +82,9 @@ def _blame(
     for alert in answer.alerts:
         concerned = [intent for intent in intents if _concerns(alert, intent)]
         # It began when it became pending. A later kill may have been what made it fire.
-        fired = max(alert.began, answer.since)
-        suspects = [intent for intent in concerned if _is_suspect(intent, probe, fired, now)]
-        when_fired = (intent for intent in suspects if _is_under_way(intent, fired))
-        for intent in (*_blamed_kills(concerned, probe, alert.began, now), *when_fired):
-            blamed.setdefault(intent.id, alert.detail)
+        for at in (alert.began, max(alert.began, answer.since)):
+            for intent in _blamed_kills(concerned, probe, at, now):
+                blamed.setdefault(intent.id, alert.detail)
     return blamed
 
 
@@ -95,10 +93,6 @@ def _concerns(alert: Alert, intent: Intent) -> bool:
     # Their own alerts often have the namespace of an exporter.
     is_shared = intent.target in (TargetKind.ETCD, TargetKind.CONTROL_PLANE)
     return is_shared or alert.concerns(intent.victim.namespace)
-
-
-def _is_under_way(intent: Intent, at: datetime) -> bool:
-    return intent.reserved_at <= at <= (intent.closed_at or at)
 
 
 def new_other_alerts(
@@ -145,7 +139,7 @@ def _blamed_kills(
     begun = [intent for intent in suspects if intent.reserved_at <= since]
     if not begun:  # a probe is dated when it is asked, and a kill can begin before its answer
         return suspects
-    under_way = [intent for intent in begun if _is_under_way(intent, since)]
+    under_way = [intent for intent in begun if (intent.closed_at or since) >= since]
     return under_way or [max(begun, key=lambda intent: (intent.closed_at, intent.reserved_at))]
 
 

@@ -9,14 +9,21 @@ from typing import Any
 from zoneinfo import ZoneInfo
 
 from chaosd.actions import Need, facts_of
-from chaosd.config.model import NO_PROBE, Action, BudgetMode, Configuration, Policy, TargetKind
+from chaosd.config.model import (
+    ALERTS,
+    NO_PROBE,
+    Action,
+    BudgetMode,
+    Configuration,
+    Policy,
+    TargetKind,
+)
 from chaosd.config.types import KeyPath, Mistakes, camel, quote
 from chaosd.duration import render
 from chaosd.k8s.owner_keys import ENABLED
 from chaosd.loading.document import render_path
 from chaosd.loading.kinds import NotInstalled, describe_kind, read_options
 from chaosd.loading.pod_checks import check_failure
-from chaosd.probes.judge import ALERTS
 from chaosd.schedule.times import Cron, MeanTime, check_meantime, cron_times
 from chaosd.schedule.windows import Windows, open_intervals, strikeable_intervals
 from chaosd.text import closest_match

@@ -14,12 +14,11 @@ import msgspec
 from msgspec import Struct
 
 from chaosd.calls import Answered, CallFailed, Forbidden, ServerFault, Unanswered
-from chaosd.config.model import Alertmanager, Configuration, Probe, Prometheus
+from chaosd.config.model import ALERTS, Alertmanager, Configuration, Probe, Prometheus
 from chaosd.http import UNREADABLE, Client, Deadline, Reply, printable_line, url_origin
 from chaosd.interfaces import Clock, Loaded
 from chaosd.probes.alerts import RuleCheck, ask_alertmanager
 from chaosd.probes.judge import (
-    ALERTS,
     NO_ALERTS,
     AlertQuestion,
     Reading,

@@ -15,13 +15,11 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.config.model import Configuration, Probe, ProbeTime, Prometheus
+from chaosd.config.model import ALERTS, Configuration, Probe, ProbeTime, Prometheus
 from chaosd.probes.matchers import added_to_default, select_alerts, select_cluster
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.text import local, several
 
-ALERTS = "alerts"
-"""The name of the ready-made probe for firing alerts."""
 FRESH = timedelta(seconds=30)
 """An older answer counts as unknown."""
 _MAX_CLOCK_CORRECTION = timedelta(seconds=5)  # the API server's time is corrected now and then

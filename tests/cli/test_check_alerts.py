@@ -4,9 +4,9 @@ from datetime import timedelta
 
 import pytest
 
-from chaosd.config.model import DEFAULT_ALERTS
+from chaosd.config.model import ALERTS, DEFAULT_ALERTS
 from chaosd.kill.lead import ACTIVITY, Activity
-from chaosd.probes.judge import ALERTS, AlertQuestion, Series, evaluate_alerts, next_answer
+from chaosd.probes.judge import AlertQuestion, Series, evaluate_alerts, next_answer
 from tests.cli.shop import FILE, Shop
 from tests.cli.support import config
 

@@ -4,13 +4,13 @@ from collections.abc import Callable
 
 import pytest
 
-from chaosd.config.model import Configuration, OnFailure, Probe, ProbeTime, Prometheus
+from chaosd.config.model import ALERTS, Configuration, OnFailure, Probe, ProbeTime, Prometheus
 from chaosd.history.records import Kill
 from chaosd.kill.lead import ACTIVITY, Activity
 from chaosd.ledger.rules import resume
 from chaosd.outputs.status import KillView
 from chaosd.probes.ask import EVERY, ProbeWatch
-from chaosd.probes.judge import ALERTS, State, against_kill, next_answer
+from chaosd.probes.judge import State, against_kill, next_answer
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
 from chaosd.sandbox.pods import Timings

@@ -4,9 +4,8 @@ from datetime import timedelta
 
 import pytest
 
-from chaosd.config.model import NO_PROBE, Configuration, Probe, Prometheus
+from chaosd.config.model import ALERTS, NO_PROBE, Configuration, Probe, Prometheus
 from chaosd.probes.judge import (
-    ALERTS,
     FRESH,
     AlertQuestion,
     Answer,

@@ -115,12 +115,14 @@ def test_a_later_alert_of_another_namespace_is_only_named_and_stops_kills() -> N
     assert codes(tenants.process.attempt()) == {Code.ALERT_FIRING}
 
 
-def test_an_alert_that_fires_during_a_kill_counts_although_it_was_pending_before() -> None:
+@pytest.mark.parametrize("delay", [0, 70], ids=["before the recovery", "after it"])
+def test_an_alert_that_fires_in_a_kill_counts_although_it_was_pending_before(delay: int) -> None:
     tenants = Tenants(evicts(), later=(evicts("api"),))
     tenants.wait(240)
     pending_since = tenants.scene.now().timestamp()
     tenants.wait(20)
     assert not codes(tenants.process.attempt(policy="api"))
+    tenants.wait(delay)
     tenants.fire("ClusterErrors", pending_since)
     tenants.wait(120)
     judged = {it.workload: judge(it) for it in tenants.scene.ledger().all_intents()}
@@ -134,6 +136,7 @@ def test_every_alert_concerns_a_kill_of_what_all_rely_on(target: TargetKind) -> 
     tenants.scene.rewrite(lambda ledger: put_intent(ledger, intent))
     tenants.fire("etcdInsufficientMembers", namespace="monitoring")
     assert (only(tenants.scene).other_alert, [*only(tenants.scene).probes]) == (None, ["alerts"])
+    assert "etcdInsufficient" not in str(without_strangers(only(tenants.scene)))
 
 
 def test_one_that_began_before_the_recovery_withholds_the_pass_and_is_no_weakness() -> None:

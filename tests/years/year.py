@@ -12,6 +12,7 @@ from typing import Any
 from chaosd.api_client.clock import ServerClock
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed
+from chaosd.config.model import ALERTS
 from chaosd.daemon.wiring import Connection, ExternalClients
 from chaosd.history.store import NAMES
 from chaosd.interfaces import Clock
@@ -19,7 +20,7 @@ from chaosd.kill.halt import Halting, resume_now
 from chaosd.kill.stray_taints import find_strays, remove_stray
 from chaosd.ledger.ledger import Halt
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
-from chaosd.probes.judge import ALERTS, Answer, State
+from chaosd.probes.judge import Answer, State
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Change
 from tests.support import scenarios
