@@ -118,7 +118,7 @@ rules:
   - apiGroups: ["networking.k8s.io"]
     resources: [networkpolicies]
     verbs: [list]
-  # For finding the witness of a workload.
+  # For finding a workload's witness, and sparing a pod that a Service selects by name.
   - apiGroups: [""]
     resources: [services]
     verbs: [list]
