@@ -89,8 +89,9 @@ def test_an_outage_that_outlasts_the_recovery_is_followed() -> None:
     assert (shown.is_final, shown.is_down, shown.is_beyond_tolerance) == (True, True, True)
 
 
-def test_a_loss_spares_the_workload_and_its_node_until_it_is_forgiven() -> None:
-    scene, process, script = scene_of(kills(), takes_node())
+@pytest.mark.parametrize("keys", [{}, {"spare_failed": False}], ids=["default", "all repeats"])
+def test_a_loss_spares_the_workload_and_its_node_until_it_is_forgiven(keys) -> None:
+    scene, process, script = scene_of(kills(**keys), takes_node(**keys))
     process.attempt()
     script.lose(3, after=12.5)  # after the recovery
     scene.run(100)
