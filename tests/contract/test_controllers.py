@@ -35,6 +35,8 @@ def test_the_pods_of_a_stateful_set_have_their_name_index_and_revision(place: Pl
     revision = make(place, "statefulsets", stateful_set("web"))["status"]["updateRevision"]
     assert revision.startswith("web-")
     labels = {pod["metadata"]["name"]: pod["metadata"]["labels"] for pod in place.pods()}
+    for own in labels.values():  # newer API servers copy it from the node, at the binding
+        own.pop("topology.kubernetes.io/zone", None)
     assert labels == {
         f"web-{index}": {
             "app": "web",
