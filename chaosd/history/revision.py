@@ -6,9 +6,10 @@ from typing import Any, cast
 
 import msgspec
 from msgspec import defstruct
-from msgspec.structs import astuple, replace
+from msgspec.structs import astuple, force_setattr, replace
 
 from chaosd.k8s.meta import Record
+from chaosd.k8s.owner_keys import PREFIX
 from chaosd.k8s.workloads import WORKLOADS, PodTemplate, TemplateSpec, Workload, WorkloadSpec
 from chaosd.ledger.ledger import Revision
 
@@ -61,10 +62,35 @@ class FullTemplateSpec(TemplateSpec, frozen=True):
 
 class FullTemplate(PodTemplate, frozen=True):
     spec: FullTemplateSpec = FullTemplateSpec()
+    digest: str = ""
+    """Set by chaosd: a hash of the whole template, also of the fields that aren't kept."""
 
 
 class FullSpec(WorkloadSpec, frozen=True):
-    template: FullTemplate = FullTemplate()
+    template: Any = FullTemplate()
+    """A :class:`FullTemplate`. It is first decoded whole, so that it can be hashed."""
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.template, FullTemplate):
+            force_setattr(self, "template", _read_template(self.template))
+
+
+def _read_template(whole: Any) -> FullTemplate:
+    """Keep the setup of a pod template, and a hash of everything that makes it a release.
+
+    Labels and annotations count, because ``kubectl rollout restart`` and a chart's checksum bring a
+    new configuration by an annotation alone. Those for chaosd don't: they fix nothing.
+    """
+    template = msgspec.convert(whole, FullTemplate)
+    marks = (
+        {key: value for key, value in (texts or {}).items() if not _is_chaosd_key(key)}
+        for texts in (template.metadata.labels, template.metadata.annotations)
+    )
+    return replace(template, digest=_hash(*marks, whole.get("spec")))
+
+
+def _is_chaosd_key(key: str) -> bool:
+    return f".{PREFIX}" in f".{key}"  # also of a subdomain
 
 
 FULL_WORKLOAD_TYPES: Mapping[str, type[Workload]] = {
@@ -78,19 +104,20 @@ FULL_WORKLOAD_TYPES: Mapping[str, type[Workload]] = {
 
 
 def revision_of(workload: Workload) -> Revision:
-    """The release of a workload and, if it was read with its pod template, a hash of its setup.
+    """The release of a workload and, if it was read with its pod template, that template's hashes.
 
-    The hash covers probes, lifecycle, resources, spread, volumes and sidecars. Of the replicas it
-    only covers whether there is more than one, because autoscalers change the number all day. Of
-    volumes it only covers names and kinds, because each release may bring new ConfigMaps.
+    The setup's hash covers probes, lifecycle, resources, spread, volumes and sidecars. Of the
+    replicas it only covers whether there is more than one, because autoscalers change the number
+    all day. Of volumes it only covers names and kinds, because each release may bring new
+    ConfigMaps.
 
     Stored kills have the first hash, so it can't be corrected. The stable one also covers the pod's
     own resources, and ignores the values by which the pod's spread selects its siblings.
     """
-    release = release_of(workload)
-    spec = workload.template.spec
-    if not isinstance(spec, FullTemplateSpec):
+    release, template = release_of(workload), workload.template
+    if not isinstance(template, FullTemplate):
         return Revision(release)
+    spec = template.spec
     facts = (
         (workload.desired or 0) > 1 or workload.kind == "DaemonSet",
         workload.spec.min_ready_seconds,
@@ -104,11 +131,13 @@ def revision_of(workload: Workload) -> Revision:
     )
     spread = (spec.topology_spread_constraints, spec.affinity)
     grace = spec.termination_grace_period_seconds
-    stable_spread = _without_own_values(spread, workload.template.metadata.labels or {})
+    stable_spread = _without_own_values(spread, template.metadata.labels or {})
     return Revision(
         release,
         setup=_hash(*facts, *spread, grace),
         stable_setup=_hash(*facts, stable_spread, grace, spec.resources or None),
+        # Nothing rolls out the template of a bare ReplicaSet, and each Job has one of its own.
+        template_hash=template.digest if release and workload.reports else "",
     )
 
 
@@ -161,16 +190,19 @@ def as_rollout_part(part: Workload) -> Workload:
     """Give a ReplicaSet the release and the setup of the Argo Rollout that controls it, if any.
 
     Argo can add an anti-affinity to the previous release, which would make each release a new
-    setup. That term is left out.
+    setup. That term is left out. Argo also changes a template's labels as it promotes it, so its
+    own hash identifies the release.
     """
-    spec = part.template.spec
-    if _ROLLOUT not in part.annotations or not isinstance(spec, FullTemplateSpec):
+    template = part.template
+    if _ROLLOUT not in part.annotations or not isinstance(template, FullTemplate):
         return part
+    spec = template.spec
     affinity = dict(spec.affinity or {})
     for strength, terms in (affinity.pop("podAntiAffinity", None) or {}).items():
         if own := [term for term in terms or () if not _selects_release(term)]:
             affinity.setdefault("podAntiAffinity", {})[strength] = own
-    template = replace(part.template, spec=replace(spec, affinity=affinity or None))
+    digest = _hash(part.labels[_ROLLOUT_HASH]) if _ROLLOUT_HASH in part.labels else ""
+    template = replace(template, spec=replace(spec, affinity=affinity or None), digest=digest)
     status = replace(part.status, update_revision=part.annotations[_ROLLOUT])
     return replace(part, spec=replace(part.spec, template=template), status=status)
 
@@ -193,12 +225,17 @@ def has_same_setup(then: Revision, now: Revision) -> bool:
 
 
 def has_new_release(then: Revision, now: Revision) -> bool:
-    """Whether the release has changed. An unknown one counts as unchanged."""
+    """Whether the release has changed. An unknown one counts as unchanged.
+
+    A rollback returns to the old release, but only the hashes show that. Old records lack them.
+    """
+    if then.template_hash and now.template_hash:
+        return then.template_hash != now.template_hash
     return bool(releases_since(then.release, now.release))
 
 
 def releases_since(then: str, now: str) -> int | None:
-    """How many releases came after ``then``, or None if unknown.
+    """How many rollouts came after ``then``, rollbacks included, or None if unknown.
 
     If releases have no numbers, or the workload was recreated, 1 means "at least one".
     """

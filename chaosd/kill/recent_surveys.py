@@ -31,7 +31,7 @@ class _Remembered(Candidate, frozen=True):
 class _Survey(NamedTuple):
     configuration: Configuration
     expires: float
-    candidates: list[_Remembered]
+    candidates: list[Candidate]
 
 
 class RecentSurveys:
@@ -73,7 +73,7 @@ class RecentSurveys:
             return
         others = {name: it for name, it in self._by_policy.items() if name != policy.name}
         room = _MAX_CANDIDATES - sum(len(other.candidates) for other in others.values())
-        kept: list[_Remembered] = []
+        kept: list[Candidate] = []
         for candidate in target.candidates(scope, None):
             if len(kept) <= room and not isinstance(candidate, Unselected):
                 kept.append(_remember(candidate))
@@ -84,7 +84,7 @@ class RecentSurveys:
         self._by_policy = others
 
 
-def _remember(candidate: Candidate) -> _Remembered:
+def _remember(candidate: Candidate) -> Candidate:
     reasons = tuple(replace(reason, detail="") for reason in candidate.reasons)
     actions = candidate.annotations.get(ACTIONS)
     return _Remembered(
@@ -92,12 +92,9 @@ def _remember(candidate: Candidate) -> _Remembered:
         candidate.workload,
         reasons,
         annotations=_NO_ANNOTATIONS if actions is None else {ACTIONS: actions},
-        release=candidate.release,
-        setup=candidate.setup,
-        stable_setup=candidate.stable_setup,
         chart=candidate.chart,
         created=candidate.created,
-    )
+    ).with_revision(candidate.revision)
 
 
 def refresh(scope: Scope, target: Target, candidate: Candidate) -> Candidate:

@@ -261,11 +261,13 @@ def _bound_callers(callers: RealCallers, most: int) -> RealCallers:
 
 def _without_odd_names(caller: Caller) -> Caller:
     if caller.workload is None or not is_workload_key(caller.workload):
-        return replace(caller, workload=None, owner=None, release="", has_opted_in=False)
+        caller = replace(caller, workload=None, owner=None, has_opted_in=False)
+        return replace(caller, release="", template_hash="")
     return replace(
         caller,
         owner=caller.owner if len(caller.owner or "") <= _MAX_NAME_LENGTH else None,
         release=caller.release if len(caller.release) <= _MAX_NAME_LENGTH else "",
+        template_hash=clip(caller.template_hash, _MAX_NAME_LENGTH),
     )
 
 

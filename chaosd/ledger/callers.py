@@ -63,6 +63,8 @@ class Caller(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether it sent again on a connection that had no answer yet, as HTTP/1.1 never does."""
     is_fix_presumed: bool = False
     """Whether letting go counts as a fix until a redial. Set on reading, never stored."""
+    template_hash: str = ""
+    """The ``Revision.template_hash`` that goes with ``release``."""
 
     @property
     def has_channel(self) -> bool:

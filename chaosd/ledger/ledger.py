@@ -268,12 +268,14 @@ class Revision(Struct, frozen=True, array_like=True):
     """Which version of a workload was killed. A field is "" if it isn't known."""
 
     release: str = ""
-    """Identifies the workload's release."""
+    """What its controller calls the newest rollout. A rollback gets a new number too."""
     setup: str = ""
     """A hash of the settings that decide how it recovers, such as its probes."""
     stable_setup: str = ""
     """A better hash of the same, which a version label doesn't change. It decides if both of two
     revisions have it."""
+    template_hash: str = ""
+    """A hash of the pod template. It tells releases apart if both of two revisions have it."""
 
 
 UNKNOWN = Revision()

@@ -329,10 +329,13 @@ class Hurt(Struct, frozen=True, omit_defaults=True):
     has_hung: bool = field(default=False, name="hasHung")
     """Whether it is a :class:`HungCaller`, whose ``errors`` are test requests. Never stored."""
     revision: tuple[str, str, str] | None = None
-    """The fields of its ``Revision``; None if that is unknown."""
+    """The first fields of its ``Revision``; None if that is unknown. Release 0.6.0 would take a
+    fourth for damage."""
     is_specific: bool = field(default=False, name="isSpecific")
     """Whether its errors point at this victim: chaosd's own requests failed too, or it had none in
     most kills of others, nor at that time the day before."""
+    template_hash: str = field(default="", name="templateHash")
+    """The last field of its ``Revision``."""
 
 
 class Bystanders(Struct, frozen=True, omit_defaults=True):

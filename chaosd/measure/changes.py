@@ -17,13 +17,13 @@ from msgspec.structs import replace
 from chaosd.actions import facts_of_step
 from chaosd.api_client.clock import ServerClock
 from chaosd.calls import CallFailed
-from chaosd.history.revision import release_of
+from chaosd.history.revision import has_new_release, release_of
 from chaosd.k8s.meta import NODE
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload
 from chaosd.kill.measurement_plan import Consent, MeasurementPlan, Subject
 from chaosd.ledger.changes import Change, ChangeKind
-from chaosd.ledger.ledger import Intent, Step, StepState
+from chaosd.ledger.ledger import Intent, Revision, Step, StepState
 from chaosd.measure.timing import to_boot
 from chaosd.reasons import Code
 
@@ -124,9 +124,9 @@ def _find_workload_changes(before: Workload, now: Workload | None) -> Iterator[C
     if before.uid and now.uid and before.uid != now.uid:
         yield ChangeKind.RECREATED
         return
-    # A release that is unknown ("") differs from no other.
-    releases = {release_of(before), release_of(now)} - {""}
-    if len(releases) > 1 or (_has_old_pods(now) and not _has_old_pods(before)):
+    # The hashes are left out: a rollout that was rolled back has replaced pods all the same.
+    is_rolled_out = has_new_release(Revision(release_of(before)), Revision(release_of(now)))
+    if is_rolled_out or (_has_old_pods(now) and not _has_old_pods(before)):
         yield ChangeKind.ROLLOUT
     # Without a new generation, a Job is nearly done, or a DaemonSet has lost a tainted node.
     wants_fewer = now.desired is not None and now.desired < (before.desired or 0)

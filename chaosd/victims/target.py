@@ -8,7 +8,7 @@ from datetime import datetime, timedelta
 from typing import Any, ClassVar, Protocol
 
 from msgspec import Struct, field
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from chaosd.actions import facts_of_step
 from chaosd.config.model import Configuration, Policy
@@ -67,17 +67,17 @@ class Candidate(Struct, frozen=True):
     """``Revision.stable_setup`` of the workload. Only set along with ``setup``."""
     replicas: int | None = None
     """How many pods the workload wants; None if that is unknown."""
+    template_hash: str = ""
+    """``Revision.template_hash`` of the workload. Only set along with ``setup``."""
 
     @property
     def revision(self) -> Revision:
         """Its release and its setup, as far as the survey has read them."""
-        return Revision(self.release, self.setup, self.stable_setup)
+        return Revision(self.release, self.setup, self.stable_setup, self.template_hash)
 
     def with_revision(self, revision: Revision) -> Candidate:
         """Return the candidate with the release and the setup of ``revision``."""
-        return replace(
-            self, release=revision.release, setup=revision.setup, stable_setup=revision.stable_setup
-        )
+        return replace(self, **asdict(revision))
 
 
 class Impact(Struct, frozen=True, rename="camel"):

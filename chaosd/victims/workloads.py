@@ -296,6 +296,7 @@ def candidate_of(
         revision.release,
         setup=revision.setup,
         stable_setup=revision.stable_setup,
+        template_hash=revision.template_hash,
         replicas=workload.desired,
         namespace_rate=namespace.rate if namespace else {},
         chart=chart_of(workload) if rules.policy.goes_by_results else None,

@@ -1,5 +1,12 @@
 """What the controllers of workloads write: on their pods, in their status, and about releases."""
 
+from collections.abc import Callable
+
+import msgspec
+import pytest
+
+from chaosd.history.revision import FULL_WORKLOAD_TYPES, has_new_release, revision_of
+from chaosd.k8s.meta import plural_of
 from tests.contract.manifests import Json, daemon_set, deployment, job, stateful_set
 from tests.contract.site import Place
 from tests.support.waiting import until
@@ -68,6 +75,26 @@ def test_each_template_of_a_deployment_gets_the_next_number_even_at_a_rollback(
     assert numbers == ["1", "2", "2", "3"]
     parts = place.admin.ok("GET", place.path("replicasets"))["items"]
     assert max(part["metadata"]["annotations"][REVISION] for part in parts) == "3"
+
+
+@pytest.mark.parametrize(
+    ("kind", "manifest"), [("Deployment", deployment), ("StatefulSet", stateful_set)]
+)
+def test_a_rollback_returns_to_the_old_release_and_a_restart_makes_a_new_one(
+    place: Place, kind: str, manifest: Callable[[str], Json]
+) -> None:
+    plural = plural_of(kind)
+    first = revision_of(
+        msgspec.convert(make(place, plural, manifest("web")), FULL_WORKLOAD_TYPES[kind])
+    )
+    note = {"kubectl.kubernetes.io/restartedAt": "2026-01-01T00:00:00Z"}
+    restart = {"spec": {"template": {"metadata": {"annotations": note}}}}
+    are_new = []
+    for change in ({"spec": {"replicas": 3}}, image(2), image(1), restart):
+        place.patch(plural, "web", change)
+        now = revision_of(msgspec.convert(observed(place, plural), FULL_WORKLOAD_TYPES[kind]))
+        are_new.append(has_new_release(first, now))
+    assert are_new == [False, True, False, True]
 
 
 def test_a_copied_deployment_starts_at_the_first_number(place: Place) -> None:

@@ -25,6 +25,7 @@ def measured_kills(count: int, workloads: int) -> list[Kill]:
         bystanders = replace(bystanders, namespaces=tuple(f"team-{it}" for it in range(20)))
         shown = replace(evidence(dice, kill.workload), bystanders=bystanders)
         revision = Revision(str(dice.randrange(99)), hash_of(kill.workload)[:8])
+        revision = replace(revision, template_hash=hash_of(kill.id)[:8])
         seconds = dice.randrange(60)
         ended = kill.at + timedelta(seconds=seconds)
         kills.append(replace(kill, shown=shown, revision=revision, seconds=seconds, ended=ended))

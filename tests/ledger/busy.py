@@ -33,7 +33,7 @@ def unique_kill(dice: random.Random, number: int, name_length: int) -> Intent:
         steps=(Step(1, victim, at, at + timedelta(seconds=10)),),
         uids={workload: uid()},
         window_until=at + 8 * HOUR,
-        revision=Revision(name(10), name(8)),
+        revision=Revision(name(10), name(8), template_hash=uid()[:8]),
         seen="3 of 3 pods Ready",
     )
 

@@ -36,9 +36,13 @@ from tests.support.scenes.witnesses import scene_of
 NODE = "general-1"
 
 
-def with_unknown_stable_setup(lines):
-    """A revision is an array, which can't leave out the hash that these releases lacked."""
-    return [re.sub(r'("revision":\["[^"]*","[^"]*")\]', r'\1,""]', line) for line in lines]
+def with_unknown_hashes(lines):
+    """A revision is an array, which can't leave out the hashes that these releases lacked."""
+
+    def pad(match):
+        return f"{match[1]}{',""' * (3 - match[1].count(','))}]"
+
+    return [re.sub(r'("revision":\[[^]]*)\]', pad, line) for line in lines]
 
 
 def pool(cluster: Cluster) -> None:
@@ -178,9 +182,9 @@ def test_a_halt_ends_a_freeze_that_a_release_began(version: str) -> None:
 def test_the_history_of_a_release_opens_without_loss_and_is_added_to() -> None:
     kills, sums = (stored(f"history-1-657edd85-{name}.txt") for name in ("kills", "sums"))
     piece = read_piece(kills)
-    assert [
-        msgspec.json.encode(kill).decode() for kill in piece.kills()
-    ] == with_unknown_stable_setup(piece.lines)
+    assert [msgspec.json.encode(kill).decode() for kill in piece.kills()] == with_unknown_hashes(
+        piece.lines
+    )
 
     def fill(cluster: Cluster) -> None:
         scenarios.deployment(cluster, "shop", "web", 3, opt_in=True)
@@ -215,7 +219,7 @@ def test_the_history_of_a_release_opens_without_loss_and_is_added_to() -> None:
 def test_the_history_of_witnesses_and_cuts_opens_without_loss(name: str) -> None:
     piece = read_piece(stored(f"history-1-{name}.txt"))
     (kill,) = piece.kills()
-    assert [msgspec.json.encode(kill).decode()] == with_unknown_stable_setup(piece.lines)
+    assert [msgspec.json.encode(kill).decode()] == with_unknown_hashes(piece.lines)
 
 
 @pytest.mark.parametrize(
@@ -271,7 +275,7 @@ def test_the_history_of_callers_opens_without_loss_and_keeps_its_results():
     lines = [msgspec.json.encode(kill).decode() for kill in piece.kills()]
     added = ',"protocol":"grpc","isFixPresumed":true'
     assert added in lines[0]
-    assert [line.replace(added, "") for line in lines] == with_unknown_stable_setup(piece.lines)
+    assert [line.replace(added, "") for line in lines] == with_unknown_hashes(piece.lines)
     assert [result_of(assess(kill)) for kill in piece.kills()] == CALLERS
 
 
@@ -294,7 +298,7 @@ def test_drains_and_api_stalls_keep_the_results_of_their_release(name, result):
 def test_the_history_of_drains_and_api_stalls_opens_without_loss_and_keeps_its_results(name):
     piece = read_piece(stored(f"history-1-d919e2ac-{name}.txt"))
     (kill,) = piece.kills()
-    assert (msgspec.json.encode(kill).decode(),) == piece.lines
+    assert [msgspec.json.encode(kill).decode()] == with_unknown_hashes(piece.lines)
     (intent,) = decode(stored(f"ledger-4-d919e2ac-{name}.json")).all_intents()
     assert result_of(assess(kill)) == result_of(assess_intent(intent))
 
@@ -333,7 +337,7 @@ def test_kills_of_0_4_0_keep_their_results_in_the_ledger_and_the_history(name, r
 def test_the_history_of_0_4_0_opens_without_loss(name):
     piece = read_piece(stored(name))
     (kill,) = piece.kills()
-    assert (msgspec.json.encode(kill).decode(),) == piece.lines
+    assert [msgspec.json.encode(kill).decode()] == with_unknown_hashes(piece.lines)
 
 
 @pytest.mark.parametrize("name", ["loss", "kinds"])
@@ -341,7 +345,7 @@ def test_the_history_of_0_5_0_opens_without_loss(name):
     piece = read_piece(stored(f"history-1-bf5ddc24-{name}.txt"))
     lines = [msgspec.json.encode(kill).decode() for kill in piece.kills()]
     added = ',"together":104'  # a scripted kill lacks it
-    assert tuple(line.replace(added, "") for line in lines) == piece.lines
+    assert [line.replace(added, "") for line in lines] == with_unknown_hashes(piece.lines)
 
 
 def test_kills_of_0_5_0_keep_their_results_in_the_ledger_and_the_history():

@@ -67,6 +67,7 @@ def test_a_stuck_caller_is_named_once(settings):
     shop = Shop(replicas=3, **settings)
     (caller,) = shop.callers().seen
     assert (caller.workload, caller.owner, caller.release) == (CHECKOUT, "payments", "1")
+    assert caller.template_hash
     assert caller.is_at_fault
 
 

@@ -16,6 +16,7 @@ from chaosd.k8s.meta import LONG_AGO, ObjectMeta
 from chaosd.k8s.pods import Pod, PodStatus
 from chaosd.ledger.bounds import bound_shown
 from chaosd.ledger.callers import Caller, Conduct, Protocol, RealCallers
+from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import FrozenPod, Method, Served, ServiceCheck, Shown
 from chaosd.ledger.witnessed import Witnessed
 from chaosd.measure.callers.conduct import Identity, Terms, judge_callers, without_insiders
@@ -25,7 +26,7 @@ from tests.evidence.kills import claim_of
 from tests.support.tables import named_rows
 
 SHIPPING = "shop/Deployment/shipping"
-CHECKOUT = Identity("shop/Deployment/checkout", release="3", has_opted_in=True)
+CHECKOUT = Identity("shop/Deployment/checkout", revision=Revision("3"), has_opted_in=True)
 NAMES = {
     "10.0.0.1": CHECKOUT,
     "10.0.0.2": CHECKOUT,

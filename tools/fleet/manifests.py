@@ -4,12 +4,12 @@ from chaosd.evidence.weakness_table import DROPS_CONNECTIONS, READY_TOO_EARLY, S
 from chaosd.k8s.owner_keys import ACTIONS, CHECK_PATH
 from chaosd.sandbox import scenarios
 from chaosd.sandbox.cluster import Cluster
-from chaosd.sandbox.objects import Json
+from chaosd.sandbox.controllers import HASH_LABEL, REPLICA_SETS, REVISION_LABEL, template_hash
+from chaosd.sandbox.objects import Json, key_of, labels_of, thaw
 from tools.fleet.services import CHARTS, Service, Trait, Volume
 
 DEPLOYMENTS = "deployments.apps"
-_REPLICA_SETS = "replicasets.apps"
-_REVISION = "deployment.kubernetes.io/revision"
+_BUILD = "example.com/build"
 _PORT = scenarios.HTTP["containerPort"]
 
 
@@ -28,7 +28,7 @@ def install(cluster: Cluster, service: Service, *, opt_in: bool | None = True) -
 
 
 def release(cluster: Cluster, service: Service) -> None:
-    """Count its revision up. Its image stays, because 25,000 rollouts would take too long."""
+    """Give it a new template. Its pods mostly stay, because 25,000 rollouts would take too long."""
     with cluster.edit(DEPLOYMENTS, service.namespace, service.name) as deployment:
         meta = deployment["metadata"]
         meta.setdefault("annotations", {}).update(_annotations(service))
@@ -37,17 +37,21 @@ def release(cluster: Cluster, service: Service) -> None:
             meta["labels"]["helm.sh/chart"] = f"{chart}-{version}"
         old_spec = deployment["spec"]["template"]["spec"]
         deployment["spec"]["template"]["spec"] = new_spec = old_spec | _pod_spec(service)
-    if new_spec == old_spec:  # otherwise the controller counts
+    if new_spec == old_spec:  # otherwise it is rolled out
         count_release(cluster, service.namespace, service.name)
 
 
 def count_release(cluster: Cluster, namespace: str, name: str) -> None:
-    """Give a Deployment the next revision without a rollout. It copies that from its ReplicaSet."""
-    deployment = cluster.get(DEPLOYMENTS, namespace, name) or {}
-    for part in cluster.dependents_of(deployment["metadata"]["uid"], _REPLICA_SETS):
-        with cluster.edit(_REPLICA_SETS, namespace, part["metadata"]["name"]) as replica_set:
-            annotations = replica_set["metadata"]["annotations"]
-            annotations[_REVISION] = str(int(annotations[_REVISION]) + 1)
+    """Give a Deployment a new template, and mark its pods as made from it, so that they stay."""
+    with cluster.edit(DEPLOYMENTS, namespace, name) as deployment:
+        annotations = deployment["spec"]["template"]["metadata"].setdefault("annotations", {})
+        annotations[_BUILD] = str(int(annotations.get(_BUILD, 0)) + 1)
+    for part in cluster.dependents_of(deployment["metadata"]["uid"], REPLICA_SETS):
+        template = thaw(deployment["spec"]["template"])
+        template["metadata"]["labels"][HASH_LABEL] = labels_of(part)[HASH_LABEL]
+        for pod in cluster.dependents_of(part["metadata"]["uid"], "pods"):
+            with cluster.edit("pods", *key_of(pod)) as edited:
+                edited["metadata"]["labels"][REVISION_LABEL] = template_hash(template)
 
 
 def _annotations(service: Service) -> dict[str, str]:

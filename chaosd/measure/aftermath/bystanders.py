@@ -27,7 +27,7 @@ from chaosd.config.model import Configuration, TargetKind
 from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import PARTS, WorkloadKey
 from chaosd.k8s.pods import HELPER_LABEL, Pod
-from chaosd.ledger.ledger import Intent, Result
+from chaosd.ledger.ledger import UNKNOWN, Intent, Result
 from chaosd.ledger.shown import MAX_HURT, Bystanders, Hurt
 from chaosd.text import listed
 from chaosd.victims.eligibility import CHAOSD_LABEL
@@ -225,15 +225,16 @@ def with_owners(reads: ClusterClient, bystanders: Bystanders) -> Bystanders:
     named = []
     for hurt in bystanders.hurt:
         key = WorkloadKey.parse(hurt.workload)
-        revision = None
+        current = UNKNOWN
         with suppress(CallFailed):  # it was hurt all the same, so it stays under its old name
             if key.kind in PARTS and (owner := reads.part_owner(key)):
                 key = owner.key(key.namespace)
             members = read_workload(reads, key)
-            current = revision_of(members.workload) if members else None
-            if current and current.setup:
-                revision = (current.release, current.setup, current.stable_setup)
-        named.append(replace(hurt, workload=str(key), revision=revision))
+            current = revision_of(members.workload) if members else UNKNOWN
+        revision = (current.release, current.setup, current.stable_setup) if current.setup else None
+        named.append(
+            replace(hurt, workload=str(key), revision=revision, template_hash=current.template_hash)
+        )
     return replace(bystanders, hurt=tuple(named))
 
 

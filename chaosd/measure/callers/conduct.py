@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from chaosd.evidence.service_figures import in_seconds
 from chaosd.k8s.pods import Pod
 from chaosd.ledger.callers import MAX_CALLERS, Caller, Conduct, Protocol, RealCallers
+from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.measure.callers.ports import Ports
 from chaosd.measure.callers.summary import HOST_NETWORK, Peer, Summary
 
@@ -26,7 +27,7 @@ class Identity(Struct, frozen=True):
 
     workload: str | None = None
     owner: str | None = None
-    release: str = ""
+    revision: Revision = UNKNOWN
     has_opted_in: bool = False
     has_stopped: bool = False
     """Whether its pod has restarted or begun to stop, which also closes connections."""
@@ -114,7 +115,7 @@ def _judge_peer(peer: Peer, identity: Identity, summary: Summary, terms: Terms) 
         _conduct_of(peer, identity, summary, terms.limit_seconds),
         identity.workload,
         identity.owner,
-        identity.release,
+        identity.revision.release,
         identity.has_opted_in,
         is_judged=could_stay and not (is_sibling or terms.were_freed),
         port=peer.port,
@@ -124,6 +125,7 @@ def _judge_peer(peer: Peer, identity: Identity, summary: Summary, terms: Terms) 
         queued_until=peer.queued_until,
         protocol=protocol,
         is_multiplexed=peer.is_multiplexed,
+        template_hash=identity.revision.template_hash,
     )
 
 
@@ -153,7 +155,9 @@ def _merge(callers: Sequence[Caller], limit: float) -> Caller:
     worst = min(callers, key=partial(_rank, limit=limit))
     queued = (caller.queued_until for caller in callers if caller.port == worst.port)
     worst = replace(worst, queued_until=max(filter(None, queued), default=None))
-    return worst if len({caller.release for caller in callers}) == 1 else replace(worst, release="")
+    if len({caller.release for caller in callers}) > 1:  # a pod that is stopping has none
+        return replace(worst, release="", template_hash="")
+    return worst
 
 
 def _rank(caller: Caller, limit: float) -> tuple[object, ...]:

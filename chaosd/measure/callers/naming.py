@@ -16,11 +16,12 @@ from msgspec import Struct
 
 from chaosd.api_client.cluster import ClusterClient, PodPages
 from chaosd.calls import CallFailed
-from chaosd.history.revision import release_of
+from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import Object, WorkloadKey, find_condition
 from chaosd.k8s.pods import Pod
 from chaosd.k8s.workloads import Workload, known_by_name
 from chaosd.kill.measurement_plan import is_consent
+from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.measure.callers.conduct import Identity
 from chaosd.victims.opt_in import opt_in_reasons, opt_in_state
 from chaosd.victims.target import Scope
@@ -107,7 +108,7 @@ def name_pods(
             identities[address] = Identity(
                 str(home.workload.key),
                 owner_of(home.workload, home.namespace),
-                _release_of(pod, home.workload),
+                _revision_of(pod, home.workload),
                 has_opted_in=is_consent(reasons),
                 has_stopped=_has_stopped(pod, began),
             )
@@ -131,8 +132,8 @@ def _read_home(reads: ClusterClient, pod: Pod) -> _Home | None:
     return None if is_foreign else _Home(workload, namespace)
 
 
-def _release_of(pod: Pod, workload: Workload) -> str:
+def _revision_of(pod: Pod, workload: Workload) -> Revision:
     """During a rollout, the pod may be of the release before."""
     counts = workload.counts
     has_old_pods = counts.rolling_out or (counts.replicas or 0) > (workload.desired or 0)
-    return "" if pod.deleting or has_old_pods else release_of(workload)
+    return UNKNOWN if pod.deleting or has_old_pods else revision_of(workload)

@@ -254,7 +254,8 @@ def deployment(kind: str = "Deployment", replicas: int = 2, **spec: Any) -> Any:
 )
 def test_which_changes_matter_for_recovery(change: dict[str, Any], same: bool) -> None:
     """Each release may bring an image and ConfigMaps, and autoscalers change the replicas."""
-    assert (revision_of(deployment(**change)) == revision_of(deployment())) is same
+    then, now = revision_of(deployment()), revision_of(deployment(**change))
+    assert (then.setup == now.setup, then.stable_setup == now.stable_setup) == (same, same)
 
 
 def test_releases_are_counted_where_they_have_numbers() -> None:
