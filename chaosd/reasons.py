@@ -19,19 +19,40 @@ _WORD_START = re.compile(r"(?=[A-Z])")
 
 
 class Spared(StrEnum):
-    """Why no policy for pods kills a service as it is. The first that applies is reported."""
+    """Why no policy for pods kills a service as it is: its group in the report.
 
-    NOT_OPTED_IN = "notOptedIn"
-    VETOED = "vetoed"
-    NOT_SELECTED = "notSelected"
-    ACTION_NOT_ACCEPTED = "actionNotAccepted"
-    BAD_ANNOTATION = "badAnnotation"
-    PROTECTED = "protected"
-    TOO_FEW_REPLICAS = "tooFewReplicas"
-    UNSUITED = "unsuited"
-    NO_CONSENT = "noConsent"
-    DISRUPTION_BUDGET = "disruptionBudget"
-    CHECK_FAILS = "checkFails"
+    Of one policy's reasons, the first that applies is reported. Of several policies, the one that
+    gets furthest down this list counts.
+    """
+
+    phrase: str
+    """The words that follow a number of services, as in "12 not opted in"."""
+
+    def __new__(cls, code: str, phrase: str = "") -> Self:
+        """Declare a member."""
+        member = str.__new__(cls, code)
+        member._value_, member.phrase = code, phrase
+        return member
+
+    NOT_OPTED_IN = "notOptedIn", "not opted in"
+    VETOED = "vetoed", "opted out or paused"
+    NOT_SELECTED = "notSelected", "selected by no policy"
+    NOT_EARNED = "notEarned", "waiting to pass a gentler test, which no policy runs"
+    ACTION_NOT_ACCEPTED = "actionNotAccepted", "excluded by chaosd.io/actions"
+    DATA_LOST = "dataLost", "that lost data (fix that, then run chaosd forgive)"
+    UNRECOVERED = "unrecovered", "held back by a workload that didn't recover"
+    FAILED = "failed", "spared after an earlier kill, until a fix or chaosd forgive"
+    BAD_ANNOTATION = "badAnnotation", "with an invalid annotation"
+    PROTECTED = "protected", "marked as critical or not to be disrupted"
+    NOT_READY = "notReady", "whose pods don't become Ready"
+    TOO_FEW_REPLICAS = "tooFewReplicas", "with too few replicas"
+    UNSUITED = "unsuited", "unsuited to the policy's action or deadline"
+    NO_CONSENT = "noConsent", "that could lose data or jobs (run a witness, or ask for consent)"
+    OUTAGE = "outage", "whose kill would be an outage (add a pod, or ask for consent)"
+    MAY_NOT_RETURN = "mayNotReturn", "whose pod might not start again"
+    DISRUPTION_BUDGET = "disruptionBudget", "whose disruption budget allows no eviction"
+    NOTHING_TO_SHOW = "nothingToShow", "of which another test would show nothing new"
+    CHECK_FAILS = "checkFails", "whose test requests failed even without a kill"
 
     @property
     def is_intended(self) -> bool:
@@ -40,14 +61,19 @@ class Spared(StrEnum):
 
 
 _INTENDED = (Spared.NOT_OPTED_IN, Spared.VETOED, Spared.NOT_SELECTED, Spared.ACTION_NOT_ACCEPTED)
+_AFTER_KILLS = (Spared.FAILED,)
 
 
-class LeftOut(Enum):
-    """Why a policy was never meant to kill something. Whatever else is wrong with it is noise."""
+class Lasts(Enum):
+    """Whether waiting ends a reason."""
 
-    BY_SELECTOR = auto()
-    OTHERWISE = auto()
-    """For example, it hasn't opted in. A refusal names a selector first."""
+    FOR_A_WHILE = auto()
+    WHILE_IN_FLUX = auto()
+    """The candidate is changing, so its other reasons may say nothing about tomorrow."""
+    IF_AT_REST = auto()
+    """Waiting only helps a candidate in flux. During a rollout, a closed budget may open again."""
+    UNTIL_FIXED = auto()
+    """It is permanent: no kill is planned for the candidate until somebody changes something."""
 
 
 class Table(Enum):
@@ -84,16 +110,24 @@ class ReasonFacts(Struct, frozen=True, kw_only=True):
     It may contain ``{workload}`` and ``{namespace}``. By default, it is ``step`` for a permanent
     reason, and "try again" for any other.
     """
-    permanent: Spared | None = None
-    """The group in the report, if the reason needs no pods to be seen, and waiting doesn't end it.
-
-    No kill is planned for a candidate with such a reason. The report finds too few replicas, closed
-    budgets and failing checks by its own rules, because those reasons may also pass.
-    """
-    left_out: LeftOut | None = None
-    """Set it for a selector, so that a refusal doesn't list what the policy never selected."""
+    lasts: Lasts = Lasts.FOR_A_WHILE
+    """Whether waiting helps."""
+    spared: Spared | None = None
+    """The group in the report of a service for which the reason lasts."""
+    is_never_meant: bool = False
+    """Whether the policy was never meant to kill the candidate, so that all else is noise."""
     meanings: Mapping[Table, str]
     """Its meaning and fix in Markdown, for each table that lists it."""
+
+    @property
+    def is_selector(self) -> bool:
+        """Whether the policy doesn't select the candidate. A refusal names that first."""
+        return self.spared is Spared.NOT_SELECTED
+
+    @property
+    def awaits_fix(self) -> bool:
+        """Whether an earlier kill spares the candidate, until a fix or ``chaosd forgive``."""
+        return self.spared in _AFTER_KILLS
 
 
 _FACTS: dict[str, ReasonFacts] = {}
@@ -156,7 +190,23 @@ def is_only_unchecked(reasons: Reasons) -> bool:
 
 def has_permanent(reasons: Reasons) -> bool:
     """Whether one of a candidate's reasons stays until somebody changes something."""
-    return any(reason.facts.permanent for reason in reasons)
+    return any(reason.facts.lasts is Lasts.UNTIL_FIXED for reason in reasons)
+
+
+def is_in_flux(reasons: Reasons) -> bool:
+    """Whether a candidate is changing. Its examination ends there, and may miss lasting reasons."""
+    return any(reason.facts.lasts is Lasts.WHILE_IN_FLUX for reason in reasons)
+
+
+def find_lasting(reasons: Reasons) -> Reasons:
+    """Return the reasons for which each attempt will refuse a candidate, until somebody acts."""
+    lasting = (Lasts.UNTIL_FIXED, None if is_in_flux(reasons) else Lasts.IF_AT_REST)
+    return tuple(reason for reason in reasons if reason.facts.lasts in lasting)
+
+
+def is_lasting(reasons: Reasons) -> bool:
+    """Whether waiting won't make a candidate eligible."""
+    return bool(reasons and find_lasting(reasons))
 
 
 # The table follows. These are the texts that several of its rows share.
@@ -438,6 +488,7 @@ class Code(OpenEnum):
         background=_IN_THE_WAY,
         predicate="is busy with another attempt",
         step="try again when that action has ended or been undone (see `chaosd status`)",
+        lasts=Lasts.WHILE_IN_FLUX,
         meanings={
             Table.WORKLOAD: (
                 "Another action on the workload is in progress, or a control plane crash must run"
@@ -472,8 +523,9 @@ class Code(OpenEnum):
         clause="it has not opted in ({})",
         predicate="hasn't opted in",
         step="ask its owner to add the opt-in label",
-        permanent=Spared.NOT_OPTED_IN,
-        left_out=LeftOut.OTHERWISE,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.NOT_OPTED_IN,
+        is_never_meant=True,
         meanings={
             Table.WORKLOAD: "The opt-in label, such as `chaosd.io/enabled=true`, is missing.",
         },
@@ -484,7 +536,8 @@ class Code(OpenEnum):
         predicate="is opted out or paused",
         step="ask its owner whether that label or annotation is still needed",
         try_step=_ASK_OWNER,
-        permanent=Spared.VETOED,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.VETOED,
         meanings={
             Table.WORKLOAD: (
                 "A label or annotation on the pod, workload, namespace or node forbids the kill."
@@ -496,7 +549,8 @@ class Code(OpenEnum):
         predicate="has an owner who excludes this action",
         step="ask its owner to add the action to chaosd.io/actions",
         try_step=_ASK_OWNER,
-        permanent=Spared.ACTION_NOT_ACCEPTED,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.ACTION_NOT_ACCEPTED,
         meanings={
             Table.WORKLOAD: (
                 "The owner's [`chaosd.io/actions`](production.md#the-owners-limit) doesn't list"
@@ -510,8 +564,9 @@ class Code(OpenEnum):
         clause="its namespace is not selected ({})",
         predicate=_NOT_SELECTED,
         step="use a policy that selects its namespace",
-        permanent=Spared.NOT_SELECTED,
-        left_out=LeftOut.BY_SELECTOR,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.NOT_SELECTED,
+        is_never_meant=True,
         meanings={Table.WORKLOAD: _SELECT_MEANING},
     )
     SYSTEM_NAMESPACE = ReasonFacts(
@@ -520,8 +575,9 @@ class Code(OpenEnum):
         step="use a policy that selects its namespace",
         try_clause="chaosd try leaves kube-system alone",
         try_step=ANOTHER_DEPLOYMENT,
-        permanent=Spared.NOT_SELECTED,
-        left_out=LeftOut.BY_SELECTOR,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.NOT_SELECTED,
+        is_never_meant=True,
         meanings={Table.WORKLOAD: "`select.namespaces` doesn't name `kube-system`."},
     )
     KIND_NOT_SELECTED = ReasonFacts(
@@ -530,8 +586,9 @@ class Code(OpenEnum):
         predicate=_NOT_SELECTED,
         step="use a policy that selects its kind",
         try_step="name a Deployment, or install chaosd for other kinds (docs/deploy.md)",
-        permanent=Spared.NOT_SELECTED,
-        left_out=LeftOut.BY_SELECTOR,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.NOT_SELECTED,
+        is_never_meant=True,
         meanings={Table.WORKLOAD: _SELECT_MEANING},
     )
     LABELS_NOT_SELECTED = ReasonFacts(
@@ -539,8 +596,9 @@ class Code(OpenEnum):
         clause="its labels are not selected ({})",
         predicate=_NOT_SELECTED,
         step="use a policy that selects its labels",
-        permanent=Spared.NOT_SELECTED,
-        left_out=LeftOut.BY_SELECTOR,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.NOT_SELECTED,
+        is_never_meant=True,
         meanings={Table.WORKLOAD: _SELECT_MEANING},
     )
     ANNOTATIONS_NOT_SELECTED = ReasonFacts(
@@ -548,8 +606,9 @@ class Code(OpenEnum):
         clause="its annotations are not selected ({})",
         predicate=_NOT_SELECTED,
         step="use a policy that selects its annotations",
-        permanent=Spared.NOT_SELECTED,
-        left_out=LeftOut.BY_SELECTOR,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.NOT_SELECTED,
+        is_never_meant=True,
         meanings={Table.WORKLOAD: _SELECT_MEANING},
     )
     NAME_NOT_SELECTED = ReasonFacts(
@@ -558,8 +617,9 @@ class Code(OpenEnum):
         predicate=_NOT_SELECTED,
         step="use a policy that selects its name",
         try_step="try again",  # it has this reason for the pods that you didn't confirm
-        permanent=Spared.NOT_SELECTED,
-        left_out=LeftOut.BY_SELECTOR,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.NOT_SELECTED,
+        is_never_meant=True,
         meanings={Table.WORKLOAD: _SELECT_MEANING},
     )
     NODE_NOT_SELECTED = ReasonFacts(
@@ -567,8 +627,9 @@ class Code(OpenEnum):
         clause="the node is not selected ({})",
         predicate=_NOT_SELECTED,
         step="use a policy that selects the node",
-        permanent=Spared.NOT_SELECTED,
-        left_out=LeftOut.BY_SELECTOR,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.NOT_SELECTED,
+        is_never_meant=True,
         meanings={Table.WORKLOAD: _SELECT_MEANING},
     )
     BAD_ANNOTATION = ReasonFacts(
@@ -576,7 +637,8 @@ class Code(OpenEnum):
         clause="an annotation is invalid ({})",
         predicate="has an invalid label or annotation",
         step="correct the label or annotation",
-        permanent=Spared.BAD_ANNOTATION,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.BAD_ANNOTATION,
         meanings={
             Table.WORKLOAD: (
                 "A label or annotation is [misspelt, misplaced or invalid](annotations.md#errors)."
@@ -603,6 +665,8 @@ class Code(OpenEnum):
         step="use a policy that needs fewer, or scale it up if it may run more pods",
         try_clause="it has fewer than 2 Ready pods, so nothing would be left to serve",
         try_step="if two of its pods may run at once, scale it up and try again",
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.TOO_FEW_REPLICAS,
         meanings={Table.WORKLOAD: "Fewer than `select.minReplicas` pods are Ready."},
     )
     DEADLINE_TOO_SHORT = ReasonFacts(
@@ -611,7 +675,8 @@ class Code(OpenEnum):
         predicate="can't recover by the deadline",
         step="raise the policy's deadline",
         try_step=ANOTHER_DEPLOYMENT,
-        permanent=Spared.UNSUITED,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.UNSUITED,
         meanings={
             Table.WORKLOAD: (
                 "The policy's `deadline` must be longer than the workload's `minReadySeconds`."
@@ -623,6 +688,7 @@ class Code(OpenEnum):
         predicate="is being updated",
         step="try again when its status is up to date",
         try_step="try again after the rollout",
+        lasts=Lasts.WHILE_IN_FLUX,
         meanings={Table.WORKLOAD: "The workload is being updated."},
     )
     ROLLOUT = ReasonFacts(
@@ -631,6 +697,7 @@ class Code(OpenEnum):
         predicate="is being updated",
         step="try again after the rollout",
         try_step="try again after the rollout",
+        lasts=Lasts.WHILE_IN_FLUX,
         meanings={Table.WORKLOAD: "The workload is being updated."},
     )
     NOT_ALL_READY = ReasonFacts(
@@ -639,6 +706,8 @@ class Code(OpenEnum):
         predicate="isn't Ready",
         step="try again when all its pods are Ready",
         try_step=_WHEN_READY,
+        lasts=Lasts.WHILE_IN_FLUX,
+        spared=Spared.NOT_READY,
         meanings={Table.WORKLOAD: "A pod isn't Ready."},
     )
     LAST_SERVING_POD = ReasonFacts(
@@ -683,7 +752,8 @@ class Code(OpenEnum):
         code="jobWouldFail",
         predicate="might fail permanently",
         step=_ANOTHER_TARGET,
-        permanent=Spared.UNSUITED,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.UNSUITED,
         meanings={Table.WORKLOAD: "The pod's Job might fail permanently."},
     )
     NOT_READY = ReasonFacts(
@@ -704,8 +774,9 @@ class Code(OpenEnum):
         predicate="is part of chaosd",
         step=_ANOTHER_TARGET,
         try_step=ANOTHER_DEPLOYMENT,
-        permanent=Spared.PROTECTED,
-        left_out=LeftOut.OTHERWISE,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.PROTECTED,
+        is_never_meant=True,
         meanings={
             Table.WORKLOAD: "The pod is chaosd itself.",
             Table.NODE: "It runs chaosd.",
@@ -714,12 +785,16 @@ class Code(OpenEnum):
     MIRROR_POD = ReasonFacts(
         code="mirrorPod",
         step=_ANOTHER_TARGET,
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.UNSUITED,
         meanings={Table.WORKLOAD: "The pod is static."},
     )
     NO_CONTROLLER = ReasonFacts(
         code="noController",
         predicate="has a pod that nothing would bring back",
         step=_ANOTHER_TARGET,
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.UNSUITED,
         meanings={
             Table.WORKLOAD: (
                 "Nothing would replace the pod or restart its container (`restartPolicy: Never`)."
@@ -731,7 +806,8 @@ class Code(OpenEnum):
         predicate="has only the workers of a LeaderWorkerSet",
         step="test the set's leaders instead, whose workload has the name of the set",
         try_step=ANOTHER_DEPLOYMENT,
-        permanent=Spared.UNSUITED,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.UNSUITED,
         meanings={
             Table.WORKLOAD: (
                 "It runs the workers of a"
@@ -745,7 +821,8 @@ class Code(OpenEnum):
         step="to evict its pods, put the opt-in label on the workload itself, and name its"
         " namespace in the policy's select.namespaces",
         try_step=ANOTHER_DEPLOYMENT,
-        permanent=Spared.PROTECTED,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.PROTECTED,
         meanings={
             Table.WORKLOAD: (
                 "The priority class is `system-cluster-critical` or `system-node-critical`. `evict`"
@@ -760,6 +837,8 @@ class Code(OpenEnum):
         predicate="may run etcd",
         step="choose another target, or declare that etcd cluster (docs/etcd.md)",
         try_step=ANOTHER_DEPLOYMENT,
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.PROTECTED,
         meanings={
             Table.WORKLOAD: (
                 "The pod looks like an etcd member. To allow kills,"
@@ -773,6 +852,8 @@ class Code(OpenEnum):
         predicate="is blocked by the rules for disruption budgets",
         step="try again when the budget allows it, which may need another replica",
         try_step="try again when the budget allows it, which may need another replica",
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.DISRUPTION_BUDGET,
         meanings={
             Table.WORKLOAD: (
                 "A PodDisruptionBudget doesn't allow the eviction or"
@@ -785,6 +866,8 @@ class Code(OpenEnum):
         predicate="has more than one disruption budget",
         step="let only one PodDisruptionBudget select its pods",
         try_step="let only one budget select its pods: kubectl get pdb -n {namespace}",
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.DISRUPTION_BUDGET,
         meanings={
             Table.WORKLOAD: "Two budgets select the pod, so Kubernetes refuses every eviction.",
         },
@@ -830,6 +913,8 @@ class Code(OpenEnum):
         code="notSurvived",
         predicate="didn't survive this action before",
         step="run `chaosd report` to see what to fix",
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.FAILED,
         meanings={
             Table.WORKLOAD: (
                 "The workload [failed before](report.md#skip-workloads-that-failed), in this action"
@@ -841,6 +926,8 @@ class Code(OpenEnum):
         code="hurtsOthers",
         predicate="would take another workload down",
         step="run `chaosd report` to see which workload to fix",
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.FAILED,
         meanings={
             Table.WORKLOAD: (
                 "[Another workload falls with it](report.md#workloads-that-fall-with-others). Fix"
@@ -852,6 +939,8 @@ class Code(OpenEnum):
         code="stuckCaller",
         predicate="had a caller stay on a frozen pod",
         step="run `chaosd report` to see which caller to fix",
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.FAILED,
         meanings={
             Table.WORKLOAD: (
                 "A caller [stayed on the workload's frozen pod](report.md#stuck-callers), so it"
@@ -863,6 +952,8 @@ class Code(OpenEnum):
         code="uncleanExit",
         predicate="didn't exit cleanly when last evicted",
         step="run `chaosd report` to see what to fix",
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.FAILED,
         meanings={
             Table.WORKLOAD: (
                 "The [worker](databases.md#how-a-worker-exited) didn't exit cleanly, so another"
@@ -874,6 +965,8 @@ class Code(OpenEnum):
         code="notEarned",
         predicate="hasn't survived a prerequisite failure",
         step="get it to pass that test first, as this policy's `after` setting requires",
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.NOT_EARNED,
         meanings={
             Table.WORKLOAD: (
                 "The workload must first survive the failure in the policy's"
@@ -886,6 +979,7 @@ class Code(OpenEnum):
         predicate="has a page that fails without a kill",
         step="fix that page, or correct its path (try it with `chaosd explain WORKLOAD --check`)",
         try_step="give --url an address that answers 2xx, without a login, redirect or cache",
+        spared=Spared.CHECK_FAILS,
         meanings={
             Table.WORKLOAD: (
                 "Its named page [mostly answered 5xx](report.md#no-kill-during-an-incident) before"
@@ -898,6 +992,8 @@ class Code(OpenEnum):
         code="nothingToShow",
         predicate="can't get a clear result from this action",
         step="run `chaosd history WORKLOAD` to see what its last test lacked",
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.NOTHING_TO_SHOW,
         meanings={
             Table.WORKLOAD: (
                 "Another crash or freeze [couldn't show whether it keeps serving either]"
@@ -920,6 +1016,8 @@ class Code(OpenEnum):
     NO_CONTAINER = ReasonFacts(
         code="noContainer",
         step=None,
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.UNSUITED,
         meanings={
             Table.WORKLOAD: (
                 "No container can be crashed or frozen, or another pod reports the same container."
@@ -930,6 +1028,8 @@ class Code(OpenEnum):
         code="outageNotAllowed",
         predicate="has no consent to an outage",
         step="ask the workload's owner for that consent",
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.OUTAGE,
         meanings={
             Table.WORKLOAD: (
                 "The owner hasn't set `chaosd.io/allow-outage` to accept"
@@ -947,7 +1047,8 @@ class Code(OpenEnum):
         code="jobLossNotAllowed",
         predicate="could lose jobs",
         step="ask its owner for that consent (docs/databases.md#workers)",
-        permanent=Spared.NO_CONSENT,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.NO_CONSENT,
         meanings={
             Table.WORKLOAD: (
                 "An abrupt stop or a freeze could lose a [worker's](databases.md#workers) jobs."
@@ -961,6 +1062,8 @@ class Code(OpenEnum):
         predicate="has an image that can't be pulled",
         step="change the image, as `chaosd risks` suggests",
         try_step="change the image, as `chaosd risks` suggests",
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.MAY_NOT_RETURN,
         meanings={
             Table.WORKLOAD: (
                 "Its image was [withdrawn](risk-rules.md), so the pod may not start again. Change"
@@ -984,14 +1087,16 @@ class Code(OpenEnum):
         code="memberNotSelected",
         predicate=_NOT_SELECTED,
         step="use a policy that selects this member",
-        left_out=LeftOut.BY_SELECTOR,
+        spared=Spared.NOT_SELECTED,
+        is_never_meant=True,
         meanings={Table.WORKLOAD: "The pod's role doesn't match `member`."},
     )
     NO_DEPENDENCY = ReasonFacts(
         code="noDependency",
         predicate="has no dependency in chaosd.io/cut",
         step="list the Services that it depends on in the annotation chaosd.io/cut",
-        permanent=Spared.UNSUITED,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.UNSUITED,
         meanings={
             Table.WORKLOAD: "`chaosd.io/cut` lists nothing to [cut](freeze.md#what-can-be-cut)."
         },
@@ -999,6 +1104,8 @@ class Code(OpenEnum):
     CANNOT_CUT = ReasonFacts(
         code="cannotCut",
         step="see which connections chaosd can block, in docs/freeze.md#what-can-be-cut",
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.UNSUITED,
         meanings={
             Table.WORKLOAD: "The pod or a listed Service [can't be"
             " cut](freeze.md#what-can-be-cut).",
@@ -1010,6 +1117,8 @@ class Code(OpenEnum):
         code="witnessMissing",
         background=_ABOUT_WITNESS,
         step="check that chaosd.io/witness names the Service of one Ready witness",
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.NO_CONSENT,
         meanings={
             Table.WITNESS: (
                 "The Service doesn't lead to exactly one Ready witness of this workload, or"
@@ -1082,7 +1191,8 @@ class Code(OpenEnum):
         code="dataLossNotAllowed",
         predicate="could lose data",
         step="ask the workload's owner for that consent (docs/databases.md#consent)",
-        permanent=Spared.NO_CONSENT,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.NO_CONSENT,
         meanings={
             Table.WORKLOAD: (
                 "It [keeps data](databases.md#consent), and a pod would stop abruptly, or take that"
@@ -1106,6 +1216,8 @@ class Code(OpenEnum):
         background="a witness (the owner's test client) has reported lost data: {}",
         predicate="lost data",
         step="find and fix the cause of the loss; `chaosd forgive` then allows kills again",
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.DATA_LOST,
         meanings={
             Table.WITNESS: (
                 "The workload [lost acknowledged writes](runbooks/ChaosdDataLost.md). Fix the"
@@ -1125,30 +1237,36 @@ class Code(OpenEnum):
         code="controlPlane",
         predicate="is in the control plane",
         step=_ANOTHER_TARGET,
+        lasts=Lasts.IF_AT_REST,
         meanings={Table.NODE: "It runs the control plane."},
     )
     MAX_UNAVAILABLE = ReasonFacts(
         code="maxUnavailable",
         predicate="must wait for other nodes to return",
         step="try again when the other nodes are back in service",
+        lasts=Lasts.WHILE_IN_FLUX,
         meanings={Table.NODE: "Too many selected nodes are out of service."},
     )
     MIN_NODES = ReasonFacts(
         code="minNodes",
         predicate="would leave too few Ready nodes",
         step="add nodes, or lower the policy's node.minNodes if fewer are enough",
+        lasts=Lasts.IF_AT_REST,
         meanings={Table.NODE: "Its pool would have too few Ready nodes."},
     )
     LAST_OF_ZONE = ReasonFacts(
         code="lastOfZone",
         predicate="would leave a zone without a Ready node",
         step="add a node to that zone, or set node.lastOfZone if it may be without one",
+        lasts=Lasts.IF_AT_REST,
         meanings={Table.NODE: "Its zone would have no Ready node."},
     )
     NO_CAPACITY = ReasonFacts(
         code="noCapacity",
         predicate="would need more room on the nodes",
         step="make room on the nodes, and try again",
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.MAY_NOT_RETURN,
         meanings={
             Table.WORKLOAD: (
                 "[No node fits the replacement](#no-node-for-a-replacement), or the pod's node has"
@@ -1160,6 +1278,7 @@ class Code(OpenEnum):
     NEEDS_SWITCHOVER = ReasonFacts(
         code="needsSwitchover",
         step="choose another node, or use a full drain with node.switchover: true",
+        lasts=Lasts.IF_AT_REST,
         meanings={
             Table.WORKLOAD: (
                 "The node runs a CloudNativePG primary that has a standby. Set"
@@ -1171,6 +1290,7 @@ class Code(OpenEnum):
         code="nothingToMove",
         predicate="has no pod that may move",
         step=None,
+        lasts=Lasts.IF_AT_REST,
         meanings={
             Table.WORKLOAD: (
                 "No pod on the node may move in a [partial"
@@ -1204,7 +1324,8 @@ class Code(OpenEnum):
         predicate="is marked as not to be disrupted",
         step="ask its owner whether that annotation is still needed",
         try_step=_ASK_OWNER,
-        permanent=Spared.PROTECTED,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.PROTECTED,
         meanings={
             Table.WORKLOAD: (
                 "The pod or its template has `karpenter.sh/do-not-disrupt` (until a duration in it"
@@ -1224,6 +1345,7 @@ class Code(OpenEnum):
         clause="data could be lost ({})",
         predicate="has data on the node",
         step="choose another node, or use a drain with node.partial: true",
+        lasts=Lasts.IF_AT_REST,
         meanings={
             Table.NODE: (
                 "A pod would lose [data in an emptyDir](concepts.md#harm-that-needs-consent), a"
@@ -1235,6 +1357,7 @@ class Code(OpenEnum):
     NO_PROVIDER = ReasonFacts(
         code="noProvider",
         step="see what this action needs from the cloud, in docs/nodes.md",
+        lasts=Lasts.IF_AT_REST,
         meanings={
             Table.NODE: (
                 "It is on Fargate. For `terminate`: it is protected, or lacks a provider ID, a"
@@ -1247,7 +1370,8 @@ class Code(OpenEnum):
         predicate="can't be reached by a helper pod",
         step="see what the helper (a privileged pod on the node) needs, in"
         " docs/security.md#the-helper-pod",
-        permanent=Spared.UNSUITED,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.UNSUITED,
         meanings={
             Table.WORKLOAD: (
                 "A helper pod [can't reach the pod](platforms.md#what-chaosd-refuses), as in"
@@ -1275,6 +1399,8 @@ class Code(OpenEnum):
     ETCD_FEW_VOTERS = ReasonFacts(
         code="etcdFewVoters",
         step="run at least three voting members",
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.OUTAGE,
         meanings={Table.ETCD: "There are fewer than three voting members."},
     )
     ETCD_UNHEALTHY = ReasonFacts(
@@ -1318,6 +1444,8 @@ class Code(OpenEnum):
     ETCD_DATA = ReasonFacts(
         code="etcdData",
         step=_ANOTHER_TARGET,
+        lasts=Lasts.IF_AT_REST,
+        spared=Spared.NO_CONSENT,
         meanings={
             Table.ETCD: (
                 "The member would lose its data: its pod has no PersistentVolumeClaim, or its node"
@@ -1328,6 +1456,7 @@ class Code(OpenEnum):
     ETCD_CONTROL_PLANE = ReasonFacts(
         code="etcdControlPlane",
         step="try again when the control plane is Ready and has another API server",
+        lasts=Lasts.IF_AT_REST,
         meanings={
             Table.ETCD: (
                 "A control plane node with a member isn't Ready, or there is no other API server."
@@ -1337,7 +1466,7 @@ class Code(OpenEnum):
     ETCD_ROLE = ReasonFacts(
         code="etcdRole",
         step=None,
-        left_out=LeftOut.OTHERWISE,
+        is_never_meant=True,
         meanings={Table.ETCD: "The member doesn't match the policy's `member`."},
     )
     ETCD_BACKUP = ReasonFacts(
@@ -1363,7 +1492,8 @@ class Code(OpenEnum):
     NO_STATIC_POD = ReasonFacts(
         code="noStaticPod",
         step=_ANOTHER_TARGET,
-        permanent=Spared.UNSUITED,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.UNSUITED,
         meanings={
             Table.WORKLOAD: (
                 "The control plane component isn't a static pod, as in managed clusters."
@@ -1374,7 +1504,8 @@ class Code(OpenEnum):
         code="etcdUndeclared",
         predicate="has an etcd that isn't declared",
         step="declare that etcd cluster (docs/etcd.md#declare-a-cluster)",
-        permanent=Spared.UNSUITED,
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.UNSUITED,
         meanings={
             Table.WORKLOAD: (
                 "The control plane has pods of etcd, whose health chaosd can't read."

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 
-from chaosd.reasons import HALTED_BY_FILE, Code, LeftOut, Reason, Reasons, facts_of_reason
+from chaosd.reasons import HALTED_BY_FILE, Code, Reason, Reasons, facts_of_reason
 from chaosd.text import listed, several
 
 _CODES_FOLLOW = " ["
@@ -42,9 +42,9 @@ class Exclusions:
 
     def summarize(self, min_replicas: int | None) -> Reason:
         """Count each candidate once. ``min_replicas`` is None if the policy doesn't go by it."""
-        causes = {code: facts_of_reason(code).left_out for code in self._by_cause}
-        meant = {code for code, left_out in causes.items() if left_out is None}
-        selected = {code for code, left_out in causes.items() if left_out is LeftOut.OTHERWISE}
+        causes = {code: facts_of_reason(code) for code in self._by_cause}
+        meant = {code for code, facts in causes.items() if not facts.is_never_meant}
+        selected = {code for code, facts in causes.items() if not facts.is_selector}
         relevant = meant or selected - {Code.OWN_POD} or causes.keys()
         counts = Counter[str]()
         for code in sorted(relevant):
@@ -63,13 +63,12 @@ class Exclusions:
 
 
 def _selection_first(reason: Reason) -> tuple[bool, bool]:
-    left_out = reason.facts.left_out
-    return left_out is not LeftOut.BY_SELECTOR, left_out is None
+    return not reason.facts.is_selector, not reason.facts.is_never_meant
 
 
 def is_never_meant(reason: Reason) -> bool:
     """Whether the reason says that the policy was never meant to kill this."""
-    return reason.facts.left_out is not None
+    return reason.facts.is_never_meant
 
 
 def _with_verb(workloads: Sequence[str]) -> str:

@@ -14,14 +14,13 @@ from chaosd.config.model import Configuration, Policy, TargetKind
 from chaosd.daemon.wiring import Connection
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.context import Context
-from chaosd.kill.examination import is_lasting
 from chaosd.kill.guards import VictimChecks
 from chaosd.kill.log_events import Operation
 from chaosd.kill.recent_surveys import MIN_ELIGIBLE
 from chaosd.kill.survey import ELIGIBLE, share_survey
 from chaosd.ledger.ledger import Ledger
 from chaosd.outputs.pages.outlook import outlook
-from chaosd.reasons import has_permanent
+from chaosd.reasons import has_permanent, is_lasting
 from chaosd.refusals import Exclusions
 from chaosd.review.preview import Preview
 from chaosd.review.track_record import QuestionRecords
@@ -167,7 +166,8 @@ class Surveyor:
 
         def read_and_note(scope: Scope, target: Target) -> Iterator[Candidate]:
             for candidate in read(scope, target):
-                if not has_permanent(candidate.reasons):
+                # A workload that awaits a fix will need its permissions again.
+                if not has_permanent(tuple(r for r in candidate.reasons if not r.facts.awaits_fix)):
                     namespaces.add(candidate.workload.namespace)
                 yield candidate
 

@@ -6,7 +6,6 @@ from datetime import datetime
 from chaosd.config.model import Configuration, TargetKind
 from chaosd.k8s.meta import ObjectMeta, WorkloadKey
 from chaosd.k8s.workloads import Workload
-from chaosd.reasons import LeftOut
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.eligibility import Filter
 from chaosd.victims.kinds import kind_of
@@ -46,7 +45,7 @@ def _select(scope: Scope, keys: Iterable[WorkloadKey]) -> Iterator[WorkloadKey]:
             workload = Workload(ObjectMeta(key.name, scope.now, key.namespace), known_as=key)
             reasons = rules.key_reasons(workload, None, pods_opted_in=True)
             is_visible = namespaces is None or key.namespace in namespaces
-            is_left_out = any(reason.facts.left_out is LeftOut.BY_SELECTOR for reason in reasons)
+            is_left_out = any(reason.facts.is_selector for reason in reasons)
             is_selected = is_visible and not is_left_out
         if is_selected:
             yield key

@@ -21,8 +21,6 @@ from chaosd.victims.unlisted import UnlistedKind, Unselected
 
 ELIGIBLE = "eligible"
 """The code of candidates with nothing against them."""
-AWAITING_FIX = (Code.NOT_SURVIVED, Code.UNCLEAN_EXIT, Code.STUCK_CALLER, Code.HURTS_OTHERS)
-"""The reasons by which earlier kills spare a candidate."""
 NOT_SELECTED = frozenset(
     {
         Code.NAMESPACE_NOT_SELECTED,
@@ -116,11 +114,6 @@ def share_survey(
     return ChainMap({TargetKind.POD: pods.with_one_survey(policies)}, others)
 
 
-def is_awaiting_fix(candidate: Candidate) -> bool:
-    """Whether earlier kills spare a candidate until somebody fixes or forgives a workload."""
-    return any(reason.code in AWAITING_FIX for reason in candidate.reasons)
-
-
 def survey(scope: Scope, target: Target, read: ReadCandidates = read_candidates) -> Surveyed:
     """Count all candidates of a policy. Raises CallFailed."""
     schedule = scope.policy.schedule
@@ -142,7 +135,7 @@ def survey(scope: Scope, target: Target, read: ReadCandidates = read_candidates)
             continue
         counts.add(candidate.reasons)
         other_value += is_vetoed_by_other_value(candidate.reasons)
-        if has_permanent(candidate.reasons) or is_awaiting_fix(candidate):
+        if has_permanent(candidate.reasons):
             continue  # a time planned for it would never kill
         selected += 1
         pods = None

@@ -14,12 +14,12 @@ from msgspec.structs import asdict, replace
 from chaosd.calls import CallFailed
 from chaosd.config.model import TargetKind
 from chaosd.interfaces import Clock
-from chaosd.kill.examination import examine_victim, is_lasting, ledger_reasons
+from chaosd.kill.examination import examine_victim, ledger_reasons
 from chaosd.kill.guards import VictimChecks
 from chaosd.kill.limits import limit_reasons
 from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
-from chaosd.reasons import Code, Reason, Reasons
+from chaosd.reasons import Code, Reason, Reasons, is_lasting
 from chaosd.refusals import is_never_meant
 from chaosd.review.candidate_checks import CandidateChecks
 from chaosd.review.track_record import TrackRecord, TrackRecords

@@ -5,9 +5,8 @@ from collections.abc import Iterator, Mapping
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.kill.examination import is_in_flux, is_lasting
 from chaosd.kill.survey import ReadCandidates, Surveyed, survey
-from chaosd.reasons import Reasons
+from chaosd.reasons import Reasons, is_in_flux, is_lasting
 from chaosd.review.preview import Previewed
 from chaosd.victims.target import Candidate, Scope, Target
 

@@ -15,7 +15,7 @@ from chaosd.k8s.meta import Object
 from chaosd.k8s.workloads import Workload
 from chaosd.kill.expectation import weekly_kills
 from chaosd.ledger.failure_kind import FailureKind
-from chaosd.reasons import Reasons, Spared
+from chaosd.reasons import Reasons, Spared, has_permanent
 from chaosd.risks.scan import Reader
 from chaosd.risks.selector_index import SelectorIndex
 from chaosd.victims.consent import template_reasons
@@ -176,4 +176,4 @@ def _pod_labels(workload: Workload) -> Mapping[str, str]:
 
 
 def _lasting(reasons: Reasons) -> Iterator[Spared]:
-    return filter(None, (reason.facts.permanent for reason in reasons))
+    return filter(None, (reason.facts.spared for reason in reasons if has_permanent((reason,))))

@@ -11,7 +11,7 @@ from chaosd.evidence.wording.checks.front_door import READ_LOG
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.ledger import Intent, Result, Verdict
 from chaosd.ledger.shown import DoorCause, DoorResult
-from chaosd.reasons import ANOTHER_DEPLOYMENT, Reason
+from chaosd.reasons import ANOTHER_DEPLOYMENT, Reason, has_permanent
 from chaosd.text import as_sentence
 
 _SEE_PODS = "kubectl get pods -n {namespace}"
@@ -28,7 +28,7 @@ def _step_after_refusal(reason: Reason) -> str:
     facts = reason.facts
     if reason.is_single_on_purpose:
         return ANOTHER_DEPLOYMENT
-    if facts.permanent:
+    if has_permanent((reason,)):
         return facts.try_step or facts.step or ANOTHER_DEPLOYMENT
     return facts.try_step or "try again"
 

@@ -3,12 +3,14 @@
 import textwrap
 from pathlib import Path
 
-from chaosd.reasons import Code, Table, facts_of_reason
+from chaosd.reasons import Code, Lasts, Table, facts_of_reason
 
 
 def markdown() -> str:
     """The whole page."""
-    permanent = ", ".join(f"`{code}`" for code in Code if facts_of_reason(code).permanent)
+    # The planner reads no earlier kills.
+    rows = (row for row in map(facts_of_reason, Code) if not row.awaits_fix)
+    permanent = ", ".join(f"`{row.code}`" for row in rows if row.lasts is Lasts.UNTIL_FIXED)
     tables = {table.name.lower(): _lines(table) for table in Table}
     template = Path(__file__).with_suffix(".md").read_text("utf-8")
     return template.format(permanent=textwrap.fill(permanent, 119), **tables)

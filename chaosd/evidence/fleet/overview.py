@@ -24,6 +24,7 @@ from chaosd.evidence.fleet.obstacles import NEEDS_WITNESS, PHRASES
 from chaosd.evidence.fleet.partial_passes import UNSEEN_PHRASES, find_unseen
 from chaosd.evidence.fleet.progress import ServiceStatus, StatusChange
 from chaosd.k8s.owner_keys import CHECK_PATH
+from chaosd.reasons import Spared
 from chaosd.text import several
 
 FIXED_SPAN = timedelta(days=30)
@@ -31,6 +32,7 @@ FIXED_SPAN = timedelta(days=30)
 _WEEK = timedelta(weeks=1)
 _PASSED = "Passed, but not fully tested"
 _RECOVERED = "Good so far, but not passed yet"
+_SPARED = {spared: spared.phrase for spared in Spared}
 _STAND_IN = {ServiceStatus.RECOVERED: "without a test of a real page"}
 
 
@@ -222,8 +224,8 @@ def build_overview(
         counts=counts,
         causes=group_by_cause(services),
         unjudged=_group(unjudged, PHRASES),
-        blocked=_group(blocked, PHRASES),
-        left_out=_group(left_out, PHRASES),
+        blocked=_group(blocked, _SPARED),
+        left_out=_group(left_out, _SPARED),
         blind_spots=_group(unseen, UNSEEN_PHRASES),
         fixed=sum(is_lately_fixed(service, now) for service in services),
         with_risks=sum(bool(service.risks) for service in services),

@@ -70,7 +70,7 @@ def _list_reasons(service: Judgement, causes: Sequence[Cause]) -> Iterator[str]:
     if service.unjudged:
         yield f"A service {PHRASES[service.unjudged]}"
     if service.spared:
-        yield f"A service {PHRASES[service.spared]}"
+        yield f"A service {service.spared.phrase}"
 
 
 def _describe_retest(cause: ToFix) -> str:

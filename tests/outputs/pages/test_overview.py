@@ -117,7 +117,8 @@ def test_a_nested_patch_means_the_same_in_one_line():
 
 
 def test_every_code_has_its_words():
-    assert len(PHRASES) == len(Spared) + len(Unjudged)
+    assert set(Unjudged) <= PHRASES.keys()
+    assert all(spared.phrase and spared not in set(Unjudged) for spared in Spared)
 
 
 def test_many_causes_fit_a_screen_and_the_rest_can_be_listed():
