@@ -16,6 +16,7 @@ what the kill was aimed at, which can also be a node or an etcd cluster.
 
 from collections.abc import Iterator, Mapping
 from enum import StrEnum
+from math import ceil
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -228,14 +229,8 @@ def _assess_if_recovered(kill: Kill, workload: str, shown: Shown) -> WorkloadAss
     why = fate.why
     if is_aimed_at:
         why = kill.why if verdict == kill.verdict else ""
-    # The reason is in the present tense, as in "has not rebooted", and no longer true.
-    if (
-        why
-        and own_verdict == Verdict.NOT_RECOVERED
-        and kill.times
-        and kill.times.healed is not None
-    ):
-        why = f'before its late recovery, chaosd last saw "{why}"'
+    if own_verdict == Verdict.NOT_RECOVERED and kill.times and kill.times.healed is not None:
+        why = _explain_late_recovery(why, kill.times.healed, kill.times.deadline)
     return WorkloadAssessment(
         workload=workload,
         at=kill.at,
@@ -257,7 +252,20 @@ def _assess_if_recovered(kill: Kill, workload: str, shown: Shown) -> WorkloadAss
             fate.has_found_no_node if fate.verdict else is_aimed_at and kill.has_found_no_node
         ),
         last_pods_lost=kill.outages.get(workload, 0),
+        needs_longer_deadline=(fate if fate.verdict else kill).needs_longer_deadline,
     )
+
+
+def _explain_late_recovery(seen: str, healed: float, deadline: float) -> str:
+    """Say how late a recovery was. After a drain, ``healed`` is the time of the last workload."""
+    clauses = []
+    if healed > deadline:  # the test of a disruption budget can fail before its deadline
+        clauses.append(
+            f"it was Ready again within {ceil(healed)} s, and the deadline was {deadline:.0f} s"
+        )
+    if seen:  # it is in the present tense, as in "has not rebooted", and no longer true
+        clauses.append(f'before its late recovery, chaosd last saw "{seen}"')
+    return "; ".join(clauses)
 
 
 def _assess_workload(kill: Kill, workload: str) -> WorkloadAssessment | None:
@@ -288,12 +296,15 @@ def _assess_workload(kill: Kill, workload: str) -> WorkloadAssessment | None:
     if assessed.has_lost_data:
         return replace(assessed, is_only_loss_known=True)
 
-    # Three failures stand although the recovery couldn't be judged: one that came before somebody
-    # else's change, a stall of the Kubernetes API that hid the recovery, and one of pods on a dead
-    # node, where they can't recover.
+    # Four failures stand although the recovery couldn't be judged: one that came before somebody
+    # else's change, a stall of the Kubernetes API that hid the recovery, one of pods on a dead
+    # node, where they can't recover, and one for which only the deadline was too short.
     is_on_dead_node = kill.shown.without_drain and workload in kill.shown.checks
     can_fail = (
-        workload in kill.shown.changes or _is_judged_by_api(kill, workload) or is_on_dead_node
+        workload in kill.shown.changes
+        or _is_judged_by_api(kill, workload)
+        or is_on_dead_node
+        or assessed.needs_longer_deadline
     )
     if verdict == Verdict.INCONCLUSIVE.word and can_fail:
         by_all_figures = _assess_if_recovered(kill, workload, kill.shown)

@@ -90,6 +90,8 @@ class WorkloadAssessment(Struct, frozen=True, gc=False):
     """Somebody else's change, because of which nothing that was measured counts."""
     last_pods_lost: int = 0
     """How many pods it lost with a node, if it had no other."""
+    needs_longer_deadline: bool = False
+    """Whether it is inconclusive only because Kubernetes held back the new pod for too long."""
 
     @property
     def checks(self) -> CombinedChecks:

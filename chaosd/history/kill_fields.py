@@ -63,6 +63,8 @@ class KillFields(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The name of the probe that ended a freeze or a cut early."""
     has_found_no_node: bool = False
     """Whether the scheduler had found no node for the new pod by the deadline."""
+    needs_longer_deadline: bool = False
+    """Whether it is inconclusive only because Kubernetes held back the new pod for too long."""
     outages: dict[str, int] = field(default_factory=dict)
     """The healthy workloads that lost all their pods with a node, with the number of those."""
     node_pods: NodePods | None = None

@@ -166,6 +166,7 @@ class Kill(KillFields, frozen=True):
             with_data=intent.with_data,
             ended_by_probe=intent.fault.ended_by_probe if intent.fault else None,
             has_found_no_node=intent.has_found_no_node,
+            needs_longer_deadline=intent.needs_longer_deadline,
             outages=_outages_caused(intent, taken),
             node_pods=intent.node_pods and intent.node_pods.without_notes(),
             other_alert=intent.other_alert,

@@ -71,7 +71,8 @@ def _with_verdict(
     fate = replace(fate, verdict=verdict.word)
     if verdict is not Verdict.RECOVERED:
         why = clipped(decision.seen, MAX_REASON_LENGTH)
-        return replace(fate, why=why, seconds=None, has_found_no_node=part.has_found_no_node)
+        fate = replace(fate, why=why, seconds=None, has_found_no_node=part.has_found_no_node)
+        return replace(fate, needs_longer_deadline=part.needs_longer_deadline)
     if fate.seconds is not None or part.since is None:
         return fate
     return replace(fate, seconds=seconds_until(intent, part.since, now))

@@ -44,7 +44,7 @@ def decide(
         return Decision(Verdict.RECOVERED if recovery.whole else None, seen)
     if recovery.whole:
         return _decide_by_time(
-            intent, recovery, seen, _recovered_at(intent, recovery, now, down_at)
+            intent, recovery, seen, find_recovery_time(intent, recovery, now, down_at)
         )
     if not (may_blame and (now > intent.recover_by or recovery.failed)):
         return Decision(None, seen)
@@ -70,7 +70,7 @@ def _decide_by_time(intent: Intent, recovery: Recovery, seen: str, at: datetime 
     return Decision(Verdict.NOT_RECOVERED, late)
 
 
-def _recovered_at(
+def find_recovery_time(
     intent: Intent, recovery: Recovery, now: datetime, down_at: datetime | None
 ) -> datetime | None:
     """Return when it recovered: by the cluster, else ``now`` if chaosd was watching, else None."""

@@ -411,6 +411,8 @@ class Intent(Struct, frozen=True, rename="camel", omit_defaults=True):
     """The probes whose ``onFailure`` has fired for it, although another kill was blamed."""
     has_found_no_node: bool = False
     """Whether the scheduler had found no node for the new pod by the deadline."""
+    needs_longer_deadline: bool = False
+    """Whether it is inconclusive only because Kubernetes held back the new pod for too long."""
     outages: dict[str, int] = field(default_factory=dict)
     """The workloads that the loss of its node was foreseen to leave without a Ready pod, with how
     many of their pods were there."""

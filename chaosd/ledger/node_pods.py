@@ -67,6 +67,8 @@ class Fate(Struct, frozen=True, rename="camel", omit_defaults=True):
     """Whether the scheduler had found no node for its new pods by the deadline."""
     lacks_its_node: bool = False
     """Whether that was so while its own node was down or gone, which isn't the workload's fault."""
+    needs_longer_deadline: bool = False
+    """Whether it is inconclusive only because Kubernetes held back the new pod for too long."""
 
 
 _UNKNOWN = Fate()

@@ -434,18 +434,21 @@ def record_verdict(
     recovered_at: datetime | None = None,
     *,
     has_found_no_node: bool = False,
+    needs_longer_deadline: bool = False,
 ) -> Ledger:
     """Record the verdict on a killed intent, and close the intent if nothing is left to wait for.
 
     ``notRecovered`` leaves it open. It then blocks other kills (:mod:`chaosd.ledger.unrecovered`)
     until the workload is healthy, gone or forgiven. Only ``forgiven`` replaces an earlier verdict,
-    and ``cause`` stays even then.
+    and ``cause`` stays even then. After ``notRecovered``, ``recovered_at`` is when it healed.
     """
     intent = ledger.intents.get(intent_id)
     if not intent or intent.result is not Result.KILLED:
         return ledger
     if intent.verdict is None and verdict is Verdict.NOT_RECOVERED:
         intent = replace(intent, cause=intent.seen, has_found_no_node=has_found_no_node)
+    if intent.verdict is None and verdict is Verdict.INCONCLUSIVE:
+        intent = replace(intent, needs_longer_deadline=needs_longer_deadline)
     if intent.verdict is None or verdict is Verdict.FORGIVEN:
         intent = replace(intent, verdict=verdict, verdict_at=now, recovered_at=recovered_at)
     if verdict is Verdict.NOT_RECOVERED:
@@ -455,7 +458,7 @@ def record_verdict(
     if intent.verdict is Verdict.NOT_RECOVERED:
         intent = replace(intent, seen=intent.cause)  # its present state doesn't explain the verdict
         if verdict is Verdict.RECOVERED:
-            intent = replace(intent, healed_at=now)
+            intent = replace(intent, healed_at=recovered_at or now)
     return close_intent(begin_cooldowns(ledger, intent, intent.awaited, now), intent, now)
 
 

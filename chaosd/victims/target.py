@@ -442,6 +442,8 @@ class Recovery(Struct, frozen=True):
     """Whether the scheduler had found no node for the new pod by the deadline."""
     parts: Mapping[str, Recovery] = field(default_factory=dict)
     """For a node: how far it and each of its workloads have recovered, by their keys."""
+    needs_longer_deadline: bool = False
+    """Whether ``disturbed`` is only that Kubernetes held back the new pod, as after a slow stop."""
 
 
 def pod_victim(pod: Pod, container: str = "", identity: str = "") -> Victim:

@@ -146,6 +146,7 @@ def _step(scene: Scene, action: StepAction, victim: Victim, state: StepState) ->
 _KEEP = "safe/Deployment/keep"
 _FORGED_FAILURES: dict[str, list[Any]] = {
     "has_found_no_node": [True],
+    "needs_longer_deadline": [True],
     "cut": [
         Cut(30, LONG, aim=CutAim("*:443", ("*:443",))),
         Cut(1e9, START, START, aim=CutAim("x")),

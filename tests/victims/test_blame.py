@@ -98,8 +98,8 @@ def test_a_kill_alone_is_to_blame(changes: dict[str, Any], pods: tuple[Pod, ...]
 @pytest.mark.parametrize(
     ("updated", "nodes_away", "why"),
     [
-        (2, (), "web-1 is still terminating"),
-        (2, {"n1"}, "web-1 is still terminating on node n1, which is not Ready"),
+        (2, (), None),
+        (2, {"n1"}, "web-1 is on node n1, which is not Ready"),
         (1, (), "a rollout is under way"),
     ],
 )

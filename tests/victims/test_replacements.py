@@ -1,6 +1,6 @@
 """Replacements that admission, a gate or a Job's backoff holds back."""
 
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Any
 
 import msgspec
@@ -12,7 +12,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.pods import Pod
 from chaosd.kill.verdict import decide
 from chaosd.ledger.ledger import Verdict, Victim
-from chaosd.victims.recovery import find_job_delay, read_recovery
+from chaosd.victims.recovery import find_replacement_delay, read_recovery
 from chaosd.victims.unready import explain_failed_pods, explain_unready_pod
 from tests.ledger.ledgers import WEB, intent
 from tests.support import scenarios
@@ -72,6 +72,20 @@ KILLED = replace(intent("web", WEB, ago(minutes=10)), deadline=600, recover_by=N
 WAITS = {"podReplacementPolicy": "Failed"}
 
 
+def stopping(until: datetime) -> Pod:
+    """The victim, whose grace period ends at ``until``."""
+    victim = pod(1)
+    return replace(victim, metadata=replace(victim.metadata, deletion_timestamp=until))
+
+
+@pytest.mark.parametrize("kind", ["StatefulSet", "DaemonSet", "Deployment"])
+@pytest.mark.parametrize(("minutes_left", "is_in_grace"), [(5, True), (0, True), (-5, False)])
+def test_a_slow_stop_excuses_only_within_its_grace_period(kind, minutes_left, is_in_grace):
+    victim = stopping(NOW + timedelta(minutes=minutes_left))
+    delay = find_replacement_delay(KILLED, workload(kind), [victim, pod(2), pod(3)])
+    assert bool(delay) is (is_in_grace and kind != "Deployment")
+
+
 @named_rows(
     ("failed", "spec", "pods", "excuse"),
     {
@@ -81,7 +95,7 @@ WAITS = {"podReplacementPolicy": "Failed"}
         "a late replacement": (6, {}, [pod(9, created=ago(minutes=4))], "waits up to 320 s"),
         "a success has reset it": (6, {}, [pod(9, created=ago(minutes=9), ready=False)], None),
         "the replacement failed": (6, {}, [pod(9, created=NOW, phase="Failed")], None),
-        "it waits for the victim": (0, WAITS, [pod(1, deleting=True)], "podReplacementPolicy"),
+        "it waits for the victim": (0, WAITS, [stopping(NOW)], "has to wait for it"),
         "a frozen victim needs none": (6, {}, [pod(1, uid="uid-1", ready=False)], None),
         "a crashed victim has failed": (6, {}, [pod(1, uid="uid-1", phase="Failed")], "320 s"),
         "it doesn't wait for the victim": (1, {}, [pod(1, deleting=True)], None),
@@ -90,7 +104,9 @@ WAITS = {"podReplacementPolicy": "Failed"}
 def test_a_job_is_excused_while_kubernetes_holds_back_its_pod(
     failed: int, spec: dict[str, Any], pods: list[Pod], excuse: str | None
 ) -> None:
-    found = find_job_delay(KILLED, workload("Job", spec=spec, status={"failed": failed}), pods)
+    found = find_replacement_delay(
+        KILLED, workload("Job", spec=spec, status={"failed": failed}), pods
+    )
     assert excuse in found if excuse else found is None
 
 

@@ -159,8 +159,20 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
     if dependency:
         return f"Next: see that {dependency} has a Ready pod on another node, and repeat the test."
     if not outcome.has_passed:
-        return "Next: repeat the test."
+        return _step_after_no_result(kill, assessment, workload)
     return _step_after_pass(kill, assessment, workload)
+
+
+def _step_after_no_result(kill: Kill, assessment: Assessment, workload: str) -> str:
+    """Give the step for an inconclusive kill. A repeat helps, unless the deadline was too short."""
+    names = list(assessment.workloads) if workload == kill.workload else [workload]
+    assessed = filter(None, map(assessment.workloads.get, names))
+    if not any(each.needs_longer_deadline for each in assessed):
+        return "Next: repeat the test."
+    return (
+        "Next: give the policy a longer deadline, or make a slow pod stop sooner. Otherwise each"
+        " such test ends before Kubernetes has replaced the pod."
+    )
 
 
 def _step_after_obstacle(kill: Kill) -> str | None:
