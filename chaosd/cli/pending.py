@@ -10,7 +10,7 @@ from typing import NamedTuple
 from chaosd.api_client.installation import Installed, NotInstalled, read_installed
 from chaosd.calls import CallFailed
 from chaosd.cli.session import Session
-from chaosd.loading.load import find_in_volume, fingerprint, load_text, read_file
+from chaosd.loading.load import find_in_volume, fingerprint, load_text
 
 _DELAY = "pods get a new configuration within about two minutes"
 _LEADER_DIFFERS = f"the leader uses a different configuration from this one: {_DELAY}"
@@ -25,7 +25,7 @@ class PendingChange(NamedTuple):
 
 
 def read_pending_change(session: Session, leader_fingerprint: str | None) -> PendingChange:
-    """Compare the command's configuration with the ConfigMap and with the leader's.
+    """Compare the configuration that the command has loaded with the ConfigMap and the leader's.
 
     ``leader_fingerprint`` is that of the leader's configuration, if there is a leader.
     """
@@ -36,17 +36,14 @@ def read_pending_change(session: Session, leader_fingerprint: str | None) -> Pen
         installed = read_installed(session.access.api, session.access.namespace)
     except NotInstalled, CallFailed:
         installed = None
-    if file:
-        content = read_file(file)
-        if installed and installed.text.encode() != content:
-            summary = _summarize(installed)
-            return PendingChange(f"a change is pending: {installed.where} {summary}; {_DELAY}")
-        shown = fingerprint(content, os.environ)
-    elif installed:
-        shown = fingerprint(installed.text.encode(), installed.environ)
-    else:
+    if not (file or installed):
         return PendingChange()
-    if leader_fingerprint and leader_fingerprint != shown:
+    # The file isn't read again: the kubelet may have replaced it since the command loaded it.
+    shown = session.fingerprint
+    if file and installed and fingerprint(installed.text, os.environ) != shown:
+        summary = _summarize(installed)
+        return PendingChange(f"a change is pending: {installed.where} {summary}; {_DELAY}")
+    if shown and leader_fingerprint and leader_fingerprint != shown:
         return PendingChange(_LEADER_DIFFERS, leader_differs=True)
     return PendingChange("" if installed else _MAY_BE_LATE)
 

@@ -58,7 +58,8 @@ lazy from chaosd.daemon.wiring import Connection, add_targets
 lazy from chaosd.kill.lead import ACTIVITY, Activity
 lazy from chaosd.kill.state import StrayTaint
 lazy from chaosd.kill.stray_taints import find_strays
-lazy from chaosd.loading.load import load, load_text
+lazy from chaosd.loading.document import Problem
+lazy from chaosd.loading.load import fingerprint, load_text, read_file
 lazy from chaosd.victims.rights import may_list_nodes
 
 _POLL_SECONDS = 0.5
@@ -79,6 +80,8 @@ class Session:
         self._given: tuple[str, str | bytes, Mapping[str, str]] | None = None
         self.source = ""
         """Where the configuration was read."""
+        self.fingerprint = ""
+        """That of the configuration as it was read. Its source may have changed since."""
         self._output = output
         self.json = output in ("json", "yaml")
         """Whether to print the JSON document, which `print_document` may write as YAML."""
@@ -216,11 +219,11 @@ class Session:
 
         If no file is given, reads the one that chaosd uses in the cluster, and prints where it is.
         """
+        content: str | bytes | Problem
         if self._given:
-            self.source, text, environ = self._given
-            loaded = load_text(text, environ)
+            self.source, content, environ = self._given
         elif self.file:
-            self.source, loaded = str(self.file), load(self.file, os.environ)
+            self.source, content, environ = str(self.file), read_file(self.file), os.environ
         else:
             try:
                 installed = read_installed(self.access.api, self.access.namespace)
@@ -230,7 +233,9 @@ class Session:
                     advice += f". Or, {other}"
                 raise UsageError(f"no configuration was found, {advice}") from None
             self.note_once(f"configuration: {installed.where}")
-            self.source, loaded = installed.where, load_text(installed.text, installed.environ)
+            self.source, content, environ = installed.where, installed.text, installed.environ
+        self.fingerprint = fingerprint(content, environ)
+        loaded = load_text(content, environ)
         if loaded.configuration is None:
             raise InvalidConfigError(self.source, loaded.problems)
         return loaded.configuration

@@ -235,8 +235,9 @@ def _with_partial_drain_defaults(policy: Policy, written: Json) -> Policy:
     return policy
 
 
-def fingerprint(content: bytes | Problem, environ: Mapping[str, str]) -> str:
+def fingerprint(content: str | bytes | Problem, environ: Mapping[str, str]) -> str:
     """Hash a configuration's file and variables, to tell it from another."""
+    content = content.encode() if isinstance(content, str) else content
     variables = sorted(select_overrides(environ).items())
     return hashlib.sha256(repr((content, variables)).encode()).hexdigest()
 

@@ -4,6 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from chaosd.cli.pending import read_pending_change
+from chaosd.cli.session import Session
 from chaosd.ledger.ledger import Ledger
 from tests.cli.installation import install
 from tests.cli.shop import FILE, Shop, leading
@@ -42,6 +44,16 @@ def test_in_the_pod_it_says_what_the_config_map_will_change(
     text = " ".join(shop.say("status", CHAOSD_FILE=file).out.split())
     assert "every policy is a dry run" in text
     assert f"is pending: ConfigMap chaosd-config in namespace chaosd {summary}" in text
+
+
+def test_a_file_that_arrives_while_the_command_runs_is_still_pending(shop: Shop) -> None:
+    """The command has shown a dry run by then, and must not hide that the policies are live."""
+    install(shop, FILE)
+    file = Path(mount(shop, DRY_RUN))
+    session = Session(file, kubeconfig=shop.kubeconfig, namespace="chaosd")
+    assert all(policy.dry_run for policy in session.configuration.policies)
+    file.write_text(FILE)
+    assert "has LIVE policies" in read_pending_change(session, None).text
 
 
 def test_nothing_is_reported_once_the_change_has_arrived(shop: Shop) -> None:
