@@ -16,11 +16,13 @@ from chaosd.calls import AnswerTooLarge, CallFailed, NotSent
 from chaosd.daemon.witness_metrics import MAX_PAGE_BYTES, GarbledError, parse_counters
 from chaosd.http import Deadline, Reply, enforce_deadlines, exchange
 from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.workloads import known_by_name
 from chaosd.kill.executor import failed_call_reason
 from chaosd.ledger.witnessed import WitnessFault
 from chaosd.text import clipped
 from chaosd.victims.witness.identity import WitnessPod, find_witness
 from chaosd.victims.witness.samples import Answer, NoAnswer, Sample, success_time
+from chaosd.victims.workloads import WorkloadPods, read_workload
 
 TIMEOUT = 1.0
 """Real seconds for one complete answer."""
@@ -102,6 +104,13 @@ class WitnessReader:
     def read_recent(self, workloads: Collection[str]) -> Mapping[str, Sample]:
         self.read([name for name in workloads if not self._recent(name)], TIMEOUT * 1.5)
         return {name: sample for name in workloads if (sample := self._recent(name))}
+
+    def read_served(self, workload: str) -> WorkloadPods | None:
+        key = WorkloadKey.parse(workload)
+        try:
+            return read_workload(self._reads, key) or WorkloadPods(known_by_name(key), ())
+        except CallFailed:
+            return None
 
     def pause(self, seconds: float) -> None:
         self._network.pause(self.real(seconds))

@@ -27,6 +27,7 @@ _FAULTS = {
     WitnessFault.RESTARTED: "its witness restarted",
     WitnessFault.UNWATCHED: "chaosd did not read its witness in time",
     WitnessFault.LATE: "its witness lost writes, but was read too late to tell when",
+    WitnessFault.CHANGED: "its witness lost writes, but only after a rollout or another change",
     WitnessFault.UNFINISHED: "the drain ended before the old primary was evicted",
 }
 _FIX_ASYNCHRONOUS = (

@@ -69,6 +69,8 @@ class WitnessFault(OpenEnum):
     """chaosd was away until it was too late to tell this kill from later trouble."""
     LATE = "late"
     """It wasn't read at the kill's deadline, and had counted a loss by the next reading."""
+    CHANGED = "changed"
+    """It counted a loss after the kill's result, but somebody else had stopped pods by then."""
     UNFINISHED = "unfinished"
     """A drain ended before it evicted the old primary, so there may have been no switchover."""
 

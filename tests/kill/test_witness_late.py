@@ -8,6 +8,7 @@ import pytest
 from chaosd.daemon.explain import explain
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.wording.account import tell_intent
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.witness_rules import awaited_workloads, forgive_loss, loss_reasons
 from chaosd.ledger.witnessed import Counters, WitnessFault
@@ -21,7 +22,15 @@ from chaosd.victims.witness.samples import Answer
 from tests.support.scenes.helper_side import lost
 from tests.support.scenes.process import Process
 from tests.support.scenes.scene import START, Scene, codes, only
-from tests.support.scenes.witnesses import DB, edit_witness, kills, scene_of, takes_node, witnessed
+from tests.support.scenes.witnesses import (
+    DB,
+    SETS,
+    edit_witness,
+    kills,
+    scene_of,
+    takes_node,
+    witnessed,
+)
 
 DEADLINE = 150
 
@@ -72,6 +81,61 @@ def test_a_loss_within_the_deadline_revises_the_result(restarts: str | None) -> 
     assert "dataLost" in process.attempt().reasons[0].detail
     forgive(scene)
     assert process.attempt().result == "killed"
+
+
+def roll_out(scene: Scene) -> None:
+    with scene.cluster.edit(SETS, "shop", "db") as item:
+        item["spec"]["template"]["spec"]["containers"][0]["image"] = "db:next"
+
+
+def scale(scene: Scene, replicas: int) -> None:
+    with scene.cluster.edit(SETS, "shop", "db") as item:
+        item["spec"]["replicas"] = replicas
+
+
+def delete_replacement(scene: Scene) -> None:
+    scene.cluster.remove("pods", "shop", only(scene).victim.name)
+
+
+@pytest.mark.parametrize(
+    "change",
+    [roll_out, partial(scale, replicas=4), delete_replacement],
+    ids=["rollout", "scale-down", "deletion"],
+)
+def test_a_loss_after_somebody_elses_change_is_not_the_kills(change) -> None:
+    scene, process, script = survived()
+    change(scene)
+    script.lose(2, after=3)
+    scene.run(20)
+    assert (outcomes(scene), witnessed(scene).fault) == ([Outcome.UNMEASURED], WitnessFault.CHANGED)
+    assert (scene.ledger().losses, scene.ledger().unblamed_losses[DB].writes) == ({}, 2)
+    assert not scene.events("ChaosDataLost")
+    assert tell_intent(only(scene)).next_step.endswith(f"chaosd forgive {DB}")
+    scene.run(70)
+    assert "dataLost" in process.attempt().reasons[0].detail
+
+
+def test_a_scale_up_excuses_no_loss() -> None:
+    scene, _, script = survived()
+    scale(scene, 7)
+    script.lose(2, after=3)
+    scene.run(20)
+    assert outcomes(scene) == [Outcome.FAILED]
+
+
+@pytest.mark.parametrize("is_forgiven", [False, True])
+def test_the_rollout_of_a_fix_adds_nothing_to_the_loss_of_a_kill(is_forgiven: bool) -> None:
+    scene, _, script = survived()
+    script.lose(1)
+    scene.run(10)
+    if is_forgiven:
+        forgive(scene)
+    roll_out(scene)
+    script.lose(500, after=3)
+    scene.run(30)
+    assert (outcomes(scene), witnessed(scene).lost) == ([Outcome.FAILED], 1)
+    (reason,) = loss_reasons(scene.ledger(), DB)
+    assert ("500 witness writes by" if is_forgiven else "1 witness write in") in reason.detail
 
 
 def test_a_later_loss_spares_the_workload_and_blames_no_kill() -> None:
@@ -293,7 +357,8 @@ def test_a_witness_that_claims_restarts_costs_few_writes_and_touches_no_other(co
     versions = [scene.ledger()]
     for second in range(1, 41):
         answer = reading_at(second, 100 - second, counts[second % len(counts)], started=9 * second)
-        follow_late_losses(process.context, versions[-1], {DB: answer}, answer.at)
+        context = process.context
+        follow_late_losses(context, context.witnesses, versions[-1], {DB: answer}, answer.at)
         if scene.ledger() != versions[-1]:
             versions.append(scene.ledger())
     assert len(versions) <= 6

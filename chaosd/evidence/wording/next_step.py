@@ -307,6 +307,10 @@ def _step_to_measure(assessed: WorkloadAssessment) -> str:
         # A drain ended before it evicted the old primary. The witness itself is fine.
         if witnessed.fault is WitnessFault.UNFINISHED:
             return "Next: repeat the test."
+        # Here it works too. Its loss is blamed on no kill, and spares the workload.
+        if witnessed.fault in (WitnessFault.LATE, WitnessFault.CHANGED):
+            command = f"chaosd forgive {assessed.workload}"
+            return f"Next: fix what lost the writes (see its witness's log). Then run: {command}"
         if why_incomplete(witnessed) or witnessed.is_safe is False:
             command = f"chaosd explain {assessed.workload}"
             return f"Next: check that its witness works, and repeat the test. Details: {command}"

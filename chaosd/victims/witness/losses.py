@@ -9,13 +9,27 @@ from datetime import datetime, timedelta
 from functools import partial
 
 from chaosd.ledger.ledger import Intent, Ledger
-from chaosd.ledger.witness_rules import READ_BACK_TIME, loss_reasons, revisable_workloads
+from chaosd.ledger.witness_rules import (
+    READ_BACK_TIME,
+    ended_at,
+    loss_reasons,
+    revisable_workloads,
+    sharing_witness,
+)
 from chaosd.victims.recorder import Recorder
-from chaosd.victims.witness.lost_counts import has_changed, note_counts, note_last_reading
-from chaosd.victims.witness.samples import Answer, Sample, answers_among
+from chaosd.victims.witness.lost_counts import (
+    has_changed,
+    list_suspects,
+    note_counts,
+    note_last_reading,
+    note_other_cause,
+)
+from chaosd.victims.witness.samples import Answer, Sample, WitnessSource, answers_among
 
 _REWRITE_AFTER = timedelta(seconds=10)
 """A count that keeps rising must not cost a write of the ledger every second."""
+_MAX_SIBLINGS = 8
+"""Other workloads with the same witness that are read after a loss, such as an operator's."""
 
 
 def store_counts(recorder: Recorder, answers: Mapping[str, Answer]) -> bool:
@@ -40,7 +54,11 @@ def store_losses(recorder: Recorder, ledger: Ledger, answers: Mapping[str, Answe
 
 
 def follow_late_losses(
-    recorder: Recorder, ledger: Ledger, samples: Mapping[str, Sample], now: datetime
+    recorder: Recorder,
+    source: WitnessSource,
+    ledger: Ledger,
+    samples: Mapping[str, Sample],
+    now: datetime,
 ) -> None:
     """Store what has risen, and stop following the kills that were read to their deadline."""
     finished = [
@@ -55,6 +73,11 @@ def follow_late_losses(
         for name, answer in answers_among(samples).items()
         if name in last_read or not _can_wait(ledger, name, answer)
     }
+    for name, answer in due.items():
+        if _has_other_cause(source, ledger, name, answer):
+            change = partial(note_other_cause, workload=name, answer=answer)
+            if recorder.try_change("write down what witnesses have lost", change) is None:
+                return
     if not store_losses(recorder, ledger, due):
         return
     for intent_id, name in finished:
@@ -62,6 +85,29 @@ def follow_late_losses(
             "stop reading a witness",
             partial(note_last_reading, intent_id=intent_id, workload=name, sample=samples[name]),
         )
+
+
+def _has_other_cause(source: WitnessSource, ledger: Ledger, workload: str, answer: Answer) -> bool:
+    """Whether pods have been stopped since the last kill ended, which may explain a new loss.
+
+    That covers a rollout, a scale-down, a deletion and somebody else's drain. A container that
+    crashes is no excuse, because the kill may have caused that.
+    """
+    suspects = list_suspects(ledger, workload, answer)
+    if not suspects:
+        return False
+    last, hit = max(suspects, key=lambda suspect: suspect[0].reserved_at)
+    if (ended := ended_at(last)) is None:
+        return False
+    siblings = sorted(sharing_witness(ledger, hit, answer.uid) - {hit})
+    for name in (hit, *siblings[:_MAX_SIBLINGS]):
+        if (members := source.read_served(name)) is not None:
+            # A scale-down lowers what it wants now.
+            desired = last.desired if name == last.workload else members.workload.desired
+            kept = sum(not pod.deleting and pod.created <= ended for pod in members.pods)
+            if kept < (desired or 0):
+                return True
+    return False
 
 
 def _is_last(intent: Intent, sample: Sample | None) -> bool:

@@ -1,7 +1,8 @@
 """Compare a witness's count of lost writes with the last one, and decide whose loss a rise is.
 
 Until a kill has its first result, its tally counts the losses. From then until the kill's deadline,
-a rise revises that result. At any other time it spares the workload, and blames no kill. Pure.
+a rise revises that result, unless somebody else has stopped pods since. Any other rise spares the
+workload, and blames no kill. Pure.
 """
 
 from collections.abc import Mapping
@@ -58,7 +59,7 @@ def note_counts(ledger: Ledger, answers: Mapping[str, Answer]) -> Ledger:
     """Remember these readings, by workload, and record each loss that no tally is counting."""
     for workload, answer in answers.items():
         sharing = sharing_witness(ledger, workload, answer.uid)
-        if any(_is_tallying(intent, sharing, answer.at) for intent in ledger.all_intents()):
+        if _is_tallying(ledger, sharing, answer.at):
             continue
         writes = newly_lost(ledger, workload, answer)
         ledger = _remember(ledger, workload, answer)
@@ -97,13 +98,36 @@ def note_last_reading(ledger: Ledger, intent_id: str, workload: str, sample: Sam
     intent = ledger.find(intent_id)
     if intent is None or workload not in revisable_workloads(intent, sample.at):
         return ledger
-    shown = intent.shown.witnesses[workload]
     baseline = intent.witnesses[workload]
     fault = break_since(baseline, sample) if isinstance(sample, Answer) else sample.fault
+    return _let_stand(ledger, intent_id, workload, fault, sample.at)
+
+
+def list_suspects(ledger: Ledger, workload: str, answer: Answer) -> list[tuple[Intent, str]]:
+    """The kills that this reading would blame for a new loss, each with its workload."""
+    sharing = sharing_witness(ledger, workload, answer.uid)
+    if _is_tallying(ledger, sharing, answer.at) or not newly_lost(ledger, workload, answer):
+        return []
+    return _suspects(ledger, sharing, answer.at)
+
+
+def note_other_cause(ledger: Ledger, workload: str, answer: Answer) -> Ledger:
+    """Blame no kill for a new loss. A queue counts its losses late, so none passes either."""
+    for intent, name in list_suspects(ledger, workload, answer):
+        ledger = _let_stand(ledger, intent.id, name, WitnessFault.CHANGED, answer.at)
+    return ledger
+
+
+def _let_stand(
+    ledger: Ledger, intent_id: str, workload: str, fault: WitnessFault | None, at: datetime
+) -> Ledger:
+    """End the revisions of a kill's result. With a ``fault``, it doesn't pass."""
+    intent = ledger.intents.get(intent_id) or ledger.outcomes[intent_id]
+    shown = intent.shown.witnesses[workload]
     if fault and not (shown.lost or shown.fault):
-        second = max((sample.at - intent.reserved_at).total_seconds(), 0.0)
+        second = max((at - intent.reserved_at).total_seconds(), 0.0)
         revised = replace(shown, fault=fault, revised_at=second)
-        ledger = note_witnessed(ledger, intent_id, {workload: revised}, sample.at)
+        ledger = note_witnessed(ledger, intent_id, {workload: revised}, at)
     return end_revisions(ledger, intent_id, workload)
 
 
@@ -169,12 +193,14 @@ def _remember(ledger: Ledger, workload: str, answer: Answer) -> Ledger:
     return replace(ledger, lost_counts=bound_fairly(counts, MAX_COUNTS))
 
 
-def _is_tallying(intent: Intent, workloads: frozenset[str], at: datetime) -> bool:
-    """A step may have hit before its outcome is known."""
-    if not intent.witnesses or at > read_back_due(intent):
-        return False
-    aimed_at = witnessed_by_step(intent, intent.unsettled) if intent.unsettled else ()
-    return not workloads.isdisjoint((*aimed_at, *awaited_workloads(intent)))
+def _is_tallying(ledger: Ledger, workloads: frozenset[str], at: datetime) -> bool:
+    """Whether a kill still counts their losses. A step may have hit before its outcome is known."""
+    for intent in ledger.all_intents():
+        if intent.witnesses and at <= read_back_due(intent):
+            aimed_at = witnessed_by_step(intent, intent.unsettled) if intent.unsettled else ()
+            if not workloads.isdisjoint((*aimed_at, *awaited_workloads(intent))):
+                return True
+    return False
 
 
 def _suspects(ledger: Ledger, workloads: frozenset[str], at: datetime) -> list[tuple[Intent, str]]:

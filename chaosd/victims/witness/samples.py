@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from chaosd.ledger.witnessed import Baseline, Counters, WitnessFault
 from chaosd.reasons import Code, Reason, not_checked_here
+from chaosd.victims.workloads import WorkloadPods
 
 _MAX_PAUSE = timedelta(seconds=3)
 """A witness without a success for this long makes no progress, whatever its outage says."""
@@ -63,6 +64,9 @@ class WitnessSource(Protocol):
     def read_recent(self, workloads: Collection[str]) -> Mapping[str, Sample]:
         """Return a recent sample of each. Waits only for those that nobody has read lately."""
 
+    def read_served(self, workload: str) -> WorkloadPods | None:
+        """Read a workload that has a witness, with any pods that are left; None if that fails."""
+
     def pause(self, seconds: float) -> None:
         """Wait between two reads."""
 
@@ -86,6 +90,10 @@ class NoWitnesses:
     def read_recent(self, workloads: Collection[str]) -> Mapping[str, Sample]:
         del workloads
         return {}
+
+    def read_served(self, workload: str) -> WorkloadPods | None:
+        del workload
+        return None
 
     def pause(self, seconds: float) -> None:
         pass

@@ -63,7 +63,7 @@ class WitnessWatch:
         for intent, _ in followed:
             self._store(intent, now)
         if not self._clock.doubt():
-            follow_late_losses(self._recorder, ledger, samples, now)
+            follow_late_losses(self._recorder, self._source, ledger, samples, now)
         return bool(followed)
 
     def note_stopping(self, intent: Intent) -> None:
