@@ -49,14 +49,15 @@ def partial_drain():
 
 
 @pytest.mark.realtime
-def test_the_last_release_reads_every_kind_of_kill_and_knows_what_to_undo(tmp_path):
+@pytest.mark.parametrize("release", [LATEST, "c0165ff3"])
+def test_the_last_release_reads_every_kind_of_kill_and_knows_what_to_undo(release, tmp_path):
     under_way = [held(), partial_drain(), freezes.frozen_scene(), cuts.cut_scene()]
     texts = [process.context.store.read().document.text for _, process in under_way]
     kills = [msgspec.structs.replace(it, id=f"{n:020x}") for n, it in enumerate(KILLS.values())]
     texts.append(encode(Ledger(outcomes={kill.id: kill for kill in kills})))
     texts.append(encode(decode(stored("ledger-4-c90c51eb-packed.json"))))
 
-    found, known_enums = read(texts, check_out(LATEST, tmp_path, "chaosd"))
+    found, known_enums = read(texts, check_out(release, tmp_path, "chaosd"))
 
     written, enums = read(texts)
     assert found == written

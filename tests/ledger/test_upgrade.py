@@ -97,6 +97,7 @@ def test_a_drain_that_a_release_began_is_finished(version: str) -> None:
         ("d919e2ac", "NoSchedule"),
         ("c90c51eb", "PreferNoSchedule"),
         ("bf5ddc24", "PreferNoSchedule"),
+        ("c0165ff3", "PreferNoSchedule"),
     ],
 )
 def test_a_partial_drain_that_a_release_began_stays_partial(release: str, effect: str) -> None:
@@ -156,7 +157,9 @@ def upgraded_during_a_freeze(version: str) -> tuple[Scene, str]:
     return scene, freeze.id
 
 
-@pytest.mark.parametrize("version", ["4", "4-c37f83af", "4-d919e2ac", "4-c90c51eb", "4-bf5ddc24"])
+@pytest.mark.parametrize(
+    "version", ["4", "4-c37f83af", "4-d919e2ac", "4-c90c51eb", "4-bf5ddc24", "4-c0165ff3"]
+)
 def test_a_freeze_that_a_release_began_is_held_to_its_end_and_judged(version: str) -> None:
     scene, freeze = upgraded_during_a_freeze(version)
     scene.run(15)
@@ -169,7 +172,9 @@ def test_a_freeze_that_a_release_began_is_held_to_its_end_and_judged(version: st
     assert (helpers(scene), lost(scene)) == ([], [])
 
 
-@pytest.mark.parametrize("version", ["4", "4-c37f83af", "4-d919e2ac", "4-c90c51eb", "4-bf5ddc24"])
+@pytest.mark.parametrize(
+    "version", ["4", "4-c37f83af", "4-d919e2ac", "4-c90c51eb", "4-bf5ddc24", "4-c0165ff3"]
+)
 def test_a_halt_ends_a_freeze_that_a_release_began(version: str) -> None:
     scene, _ = upgraded_during_a_freeze(version)
     scene.run(5)
@@ -223,7 +228,7 @@ def test_the_history_of_witnesses_and_cuts_opens_without_loss(name: str) -> None
 
 
 @pytest.mark.parametrize(
-    "release", ["61055ed7", "311aa7c9", "c37f83af", "d919e2ac", "c90c51eb", "bf5ddc24"]
+    "release", ["61055ed7", "311aa7c9", "c37f83af", "d919e2ac", "c90c51eb", "bf5ddc24", "c0165ff3"]
 )
 def test_a_loss_that_a_release_recorded_still_spares_its_workload(release) -> None:
     scene, old, _ = scene_of()
@@ -341,22 +346,24 @@ def test_the_history_of_0_4_0_opens_without_loss(name):
 
 
 @pytest.mark.parametrize("name", ["loss", "kinds"])
-def test_the_history_of_0_5_0_opens_without_loss(name):
-    piece = read_piece(stored(f"history-1-bf5ddc24-{name}.txt"))
+@pytest.mark.parametrize("release", ["bf5ddc24", "c0165ff3"])
+def test_the_history_of_every_kind_of_kill_opens_without_loss(release, name):
+    piece = read_piece(stored(f"history-1-{release}-{name}.txt"))
     lines = [msgspec.json.encode(kill).decode() for kill in piece.kills()]
     added = ',"together":104'  # a scripted kill lacks it
     assert [line.replace(added, "") for line in lines] == with_unknown_hashes(piece.lines)
 
 
-def test_kills_of_0_5_0_keep_their_results_in_the_ledger_and_the_history():
-    results = json.loads(stored("results-bf5ddc24-kinds.json"))
-    intents = decode(stored("ledger-4-bf5ddc24-kinds.json")).outcomes
-    kills = read_piece(stored("history-1-bf5ddc24-kinds.txt")).kills()
+@pytest.mark.parametrize("release", ["bf5ddc24", "c0165ff3"])
+def test_kills_of_every_kind_keep_their_results_in_the_ledger_and_the_history(release):
+    results = json.loads(stored(f"results-{release}-kinds.json"))
+    intents = decode(stored(f"ledger-4-{release}-kinds.json")).outcomes
+    kills = read_piece(stored(f"history-1-{release}-kinds.txt")).kills()
     assert {kill.id: " ".join(result_of(assess(kill))) for kill in kills} == results
     assert {key: " ".join(result_of(assess_intent(intents[key]))) for key in results} == results
 
 
-@pytest.mark.parametrize("release", ["c90c51eb", "bf5ddc24"])
+@pytest.mark.parametrize("release", ["c90c51eb", "bf5ddc24", "c0165ff3"])
 def test_the_sums_of_a_release_open_without_loss(release):
     text = stored(f"history-1-{release}-sums.txt")
     assert unpack(encode_sums(read_sums(text))) == unpack(text)
@@ -381,7 +388,7 @@ def test_shortening_keeps_the_errors_of_a_proxy_that_a_release_saw():
     assert {assess(kill).outcome for kill in kills} == {assess_intent(eviction).outcome}
 
 
-@pytest.mark.parametrize("release", ["61055ed7", "c90c51eb", "bf5ddc24"])
+@pytest.mark.parametrize("release", ["61055ed7", "c90c51eb", "bf5ddc24", "c0165ff3"])
 def test_a_cut_that_a_release_began_is_held_to_its_end_and_judged(release: str) -> None:
     text, helper = stored(f"ledger-4-{release}-cut.json"), stored(f"helper-4-{release}-cut.json")
     (began,) = decode(text).intents.values()

@@ -2,7 +2,8 @@
 
 | Files | Release | State |
 | --- | --- | --- |
-| *-bf5ddc24-* | 0.5.0 | see below; on a simulated cluster |
+| *-c0165ff3-* | 0.6.0 | see below; on a simulated cluster |
+| *-bf5ddc24-* | 0.5.0 | likewise |
 | *-c90c51eb-* | 0.4.0 | likewise |
 | *-d919e2ac-* | 0.3.0 | likewise |
 | *-c37f83af-* | 0.2.0 | likewise |
@@ -50,6 +51,10 @@ but the last 20 are packed.
 Release 0.5.0. `draining`, `loss`, `sums`, `frozen`, `cut` and `partial`: as before. `kinds`: the
 scripted kills of its tests/evidence/every_kill.py, as its store wrote them. results-* has the
 result and the weaknesses that it gave each.
+
+Release 0.6.0. The same as for 0.5.0. `early`: in an eviction of web, the new pod was Ready too
+early. That check was scripted, and so was the Deployment's revision number, which that sandbox
+lacked.
 """
 
 from pathlib import Path
