@@ -33,7 +33,8 @@ SCHEDULES = {
     "daily": DAY,
     "weekly": 7 * DAY,
 }
-_RATE = 4
+RATE = 4
+"""The requests a second of each Service."""
 _PAGE = ServiceCheck(Served.YES, "web", Method.PATH, tries=200)
 _TEMPLATE = records.kill(0)
 
@@ -65,7 +66,7 @@ def read(bursts: Bursts, at: float, before: float, after: float, step: int) -> T
     """Return what Prometheus would have of a Service around the kill ``at`` that time."""
     scrape = max(step, COUNTER.scrape_seconds)
     scrapes = range(-math.floor(before / scrape), math.floor(after / scrape) + 1)
-    requests = {number * scrape // step: float(_RATE * scrape) for number in scrapes}
+    requests = {number * scrape // step: float(RATE * scrape) for number in scrapes}
     errors: Counter[int] = Counter()
     for time, count in between(bursts, at - before, at + after):
         errors[math.ceil((time - at) / scrape) * scrape // step] += count
@@ -82,17 +83,15 @@ def judge(
     victim: str,
     known: Sequence[Kill],
     recovery: float = 10,
+    check: ServiceCheck = _PAGE,
 ) -> Kill:
     """Return the record of an eviction, after the ``known`` ones. ``recovery`` is in seconds."""
     kill = replace(
         _TEMPLATE, at=_TEMPLATE.at + timedelta(seconds=at), workload=victim, shown=Shown()
     )
-    own: list[tuple[float, float]] = []
-    other_kills: list[tuple[float, float]] = []
-    for each in known:
-        if (start := (each.at - kill.at).total_seconds()) > -25 * HOUR:  # as in the ledger
-            (own if each.workload == victim else other_kills).append((start, start + 10))
-    window = Window(recovery, own + other_kills)
+    starts = ((each.at - kill.at).total_seconds() for each in known)
+    spans = [(start, start + 10) for start in starts if start > -25 * HOUR]  # as in the ledger
+    window = Window(recovery, spans)
     seconds = window.end_seconds([COUNTER])
     falls: list[Hurt] = []
     for name, bursts in services.items():
@@ -102,9 +101,7 @@ def judge(
             read(bursts, at, MAX_LOOKBACK_SECONDS, seconds, STEP), COUNTER, window, seconds
         )
         if has_extra_errors(counts):
-            past = judge_past(
-                read(bursts, at, LOOKBACK_SECONDS, seconds, MINUTE), counts, own, other_kills
-            )
+            past = judge_past(read(bursts, at, LOOKBACK_SECONDS, seconds, MINUTE), counts, spans)
             if not past.is_scheduled:
                 fall = Hurt(name, errors=round(counts.after.errors))
                 falls.append(weigh_fall(fall, counts, past, kill, known))
@@ -113,7 +110,7 @@ def judge(
         1, tuple(falls[:MAX_HURT]), counted=len(services), counted_seconds=round(seconds)
     )
     shown = Shown(
-        checks={victim: _PAGE}, bystanders=bystanders, traffic={victim: Counted(others=others)}
+        checks={victim: check}, bystanders=bystanders, traffic={victim: Counted(others=others)}
     )
     kill = replace(kill, shown=shown)
     earlier = [each for each in reversed(known) if each.workload == victim][:20] if falls else []
@@ -141,19 +138,24 @@ def simulate(seed: int, gap: float, kills: int = 40, services: int = 30) -> Coun
     return totals
 
 
-def count_kills_until_blamed(seed: int, gap: float) -> int | None:
-    """Return in which of five evictions a backend fails whose caller also flaps by itself."""
+def count_kills_until_blamed(seed: int, gap: float, *, has_twin: bool = False) -> int | None:
+    """Return in which of five evictions a backend fails whose caller also flaps by itself.
+
+    With ``has_twin``, there is a fourth victim, whose evictions hurt that caller too.
+    """
     random = Random(seed)
-    harm = [(number * gap + 10, 24) for number in range(1, 15, 3)]
-    bursts = {f"shop/Deployment/s{number}": flap(random, gap * 15) for number in range(30)}
+    victims = 4 if has_twin else 3
+    kills = 5 * victims
+    harm = [(number * gap + 10, 24) for number in range(kills) if number % victims in (1, 3)]
+    bursts = {f"shop/Deployment/s{number}": flap(random, gap * kills) for number in range(30)}
     bursts["shop/Deployment/s0"] = sorted((*bursts["shop/Deployment/s0"], *harm))
     known: list[Kill] = []
-    for number in range(15):
-        victim = f"shop/Deployment/victim{number % 3}"
+    for number in range(kills):
+        victim = f"shop/Deployment/victim{number % victims}"
         known.append(judge(bursts, number * gap, victim, known))
         others = known[-1].shown.traffic[victim].others
-        if others and others.repeats and number % 3 == 1:
-            return number // 3 + 1
+        if others and others.repeats and number % victims == 1:
+            return number // victims + 1
     return None
 
 
@@ -162,4 +164,6 @@ if __name__ == "__main__":
     for schedule, seconds in SCHEDULES.items():
         healthy = sum((simulate(seed, seconds) for seed in seeds), Counter[str]())
         harmful = Counter(count_kills_until_blamed(seed, seconds) for seed in seeds[:100])
-        sys.stdout.write(f"{schedule}: healthy {dict(healthy)}; harmful, by kill {dict(harmful)}\n")
+        twins = Counter(count_kills_until_blamed(it, seconds, has_twin=True) for it in seeds[:100])
+        sys.stdout.write(f"{schedule}: healthy {dict(healthy)}; harmful, by kill {dict(harmful)};")
+        sys.stdout.write(f" beside another harmful one {dict(twins)}\n")

@@ -222,15 +222,15 @@ def test_two_evictions_blame_nobody_even_after_a_calm_day(url):
     assert assess_intent(eviction.count()).outcome == "recovered"
 
 
-@pytest.mark.parametrize(("is_widespread", "outcome"), [(False, "recovered"), (True, "failed")])
-def test_errors_in_another_victims_kill_end_the_calm_unless_most_had_them(
-    url, is_widespread, outcome
-):
+@pytest.mark.parametrize(("has_kill", "outcome"), [(False, "recovered"), (True, "failed")])
+def test_errors_end_the_calm_unless_they_came_in_another_victims_kill(url, has_kill, outcome):
     eviction = Eviction(url, "incident", HEALTH)
     eviction.add_strikes()
     eviction.add_other_victim()
-    traffic = {MAIL: Counted(others=OtherServices(1, 48, is_widespread))}
-    eviction.add(-400, Shown(traffic=traffic), MAIL)
+    eviction.add(-1200, Shown(bystanders=Bystanders(6, counted=6)), "shop/Deployment/web")
+    if has_kill:
+        bystanders = Bystanders(6, (Hurt(CART, errors=48),), counted=6)
+        eviction.add(-400, Shown(bystanders=bystanders), "shop/Deployment/prices")
     assert assess_intent(eviction.count()).outcome == outcome
 
 

@@ -1,5 +1,7 @@
 """A job on a schedule blames no victim, and only a real schedule excuses one."""
 
+from random import Random
+
 import pytest
 
 from chaosd.history.records import Kill
@@ -65,3 +67,39 @@ def test_one_outage_is_no_hourly_job_even_with_other_kills_in_it(minutes):
 def test_a_crash_loop_of_some_hours_is_no_hourly_job():
     loop = [(at, 40) for at in range(-3 * HOUR - 600, -3000, 200)]
     assert has_unexcused_errors([*loop, (10, 48)])
+
+
+def count_repeats_in_last(victims: str, bursts: list[tuple[float, int]], gap: float) -> int:
+    """Evict the victims with these letters in turn, among the errors of one Service."""
+    known: list[Kill] = []
+    for number, victim in enumerate(f"shop/Deployment/{letter}" for letter in victims):
+        known.append(judge({"shop/Deployment/cart": sorted(bursts)}, number * gap, victim, known))
+    others = known[-1].shown.traffic[known[-1].workload].others
+    assert others is not None
+    return others.repeats
+
+
+@pytest.mark.parametrize("gap", [150, 1800, HOUR])
+@pytest.mark.parametrize("victims", ["xyababab", "xyabababa", "axbyaxbyaxbyab", "xybbbababa"])
+def test_two_faulty_backends_of_one_caller_dont_hide_each_other(victims, gap):
+    bursts = [(number * gap + 10, 48) for number, letter in enumerate(victims) if letter in "ab"]
+    assert count_repeats_in_last(victims, bursts, gap) >= 3
+
+
+@pytest.mark.parametrize("victims", ["ababab", "xababab"])
+def test_errors_in_the_kills_of_half_the_other_victims_may_be_a_schedule(victims):
+    bursts = [(number * 1800 + 10, 48) for number, letter in enumerate(victims) if letter in "ab"]
+    assert not count_repeats_in_last(victims, bursts, 1800)
+
+
+@pytest.mark.parametrize(("between", "repeats"), [([], 3), ([(6 * 150 + 130, 12)], 0)])
+def test_errors_between_two_close_kills_end_the_calm(between, repeats):
+    bursts = [(number * 150 + 10, 48) for number in (2, 5, 8)]
+    assert count_repeats_in_last("xyaxyaxya", bursts + between, 150) == repeats
+
+
+def test_a_steady_trickle_of_errors_ends_no_calm():
+    random = Random(1)
+    trickle = [(random.uniform(-2 * DAY, 5 * HOUR), 1) for _ in range(8000)]
+    bursts = [(number * 1800 + 10, 24) for number in (3, 5, 7)]
+    assert count_repeats_in_last("xyzaxaya", bursts + trickle, 1800) == 3

@@ -217,17 +217,8 @@ class BystanderCount:
             return Hurt("", errors=errors)
         if not has_extra_errors(counts):
             return None
-
-        def is_stall(other: Intent | Kill) -> bool:
-            # If most Services fail in this kill too, those stalls are what it is compared with.
-            is_comparable = is_widespread or other.workload == intent.workload
-            return not is_comparable and was_widespread(other.shown, other.workload)
-
         day = self._store.read(service.counter, LOOKBACK_SECONDS, counts.seconds, MINUTE)
-        own = [kill for kill in self._other_kills if kill.workload == intent.workload]
-        others = [kill for kill in self._other_kills if kill.workload != intent.workload]
-        spans = (time_all_kills(intent, kills) for kills in (own, others, filter(is_stall, others)))
-        past = judge_past(day, counts, *spans)
+        past = judge_past(day, counts, time_all_kills(intent, self._other_kills))
         if past.is_scheduled:
             return None
         # Errors that another kill or a rollout may explain accuse nobody. But they may hide the
@@ -238,6 +229,13 @@ class BystanderCount:
         kill = Kill.of(intent)
         if has_other_kill or has_new_pods or not (fall.workload and kill):
             return fall
+
+        def is_stall(other: Kill) -> bool:
+            # In a stall, every Service has errors, so it shows nothing about this one. But if most
+            # fail in this kill too, those stalls are what it is compared with.
+            is_comparable = is_widespread or other.workload == intent.workload
+            return not is_comparable and was_widespread(other.shown, other.workload)
+
         known = [*filterfalse(is_stall, self._read_kills())]
         return weigh_fall(fall, counts, past, kill, known)
 

@@ -56,20 +56,10 @@ class Past(Struct, frozen=True):
     """Whether Prometheus has its requests of that time yesterday."""
 
 
-def judge_past(
-    day: Timeline, counts: SourceCounts, own: Spans, others: Spans, stalls: Spans = ()
-) -> Past:
-    """Compare a Service's ``counts`` in a kill with its ``day``.
-
-    That day had the victim's ``own`` earlier kills, and those of ``others``. In the ``stalls``,
-    which are among the latter, most Services had errors.
-    """
+def judge_past(day: Timeline, counts: SourceCounts, kills: Spans) -> Past:
+    """Compare a Service's ``counts`` in a kill with its ``day``, which had earlier ``kills``."""
     served = {minute for minute, requests in day.requests.items() if requests and minute <= 0}
-    own_kills, other_kills, stalled_kills = (
-        [_minutes_of(began, ended + LATE) & served for began, ended in spans]
-        for spans in (own, others, stalls)
-    )
-    free = served.difference(*own_kills, *other_kills)
+    free = served.difference(*(_minutes_of(began, ended + LATE) for began, ended in kills))
     same_times = [_minutes_of(-3600 * n, -3600 * n + counts.seconds) & served for n in range(1, 25)]
     yesterday = same_times[-1]
     # Only a time without a kill can show a schedule.
@@ -82,14 +72,10 @@ def judge_past(
         return Past(is_scheduled=True)
 
     bursts = _find_bursts(day, served, counts, _BURST_SHARE)
-    # In a stall, every Service has errors, so it shows nothing about this one.
-    compared = [minutes for minutes in other_kills if minutes and minutes not in stalled_kills]
-    failed_kills = sum(bool(minutes & bursts) for minutes in compared)
-    # A few other victims may be backends of the same Service. With most, it is the schedule.
-    if yesterday & bursts or failed_kills > len(compared) / 2:
+    if yesterday & bursts or _has_burst_in_baseline(day, counts):
         return Past()
-    # Similar errors without this victim may be the start of some trouble that is still going on.
-    last_burst = max(alike.difference(*own_kills, *stalled_kills), default=-math.inf)
+    # Similar errors without any kill may be the start of some trouble that is still going on.
+    last_burst = max(alike & free, default=-math.inf)
     since_last = sum(minute > last_burst for minute in free)
     # A Service that flaps can be lucky for hours, so its average calm is the limit.
     average = len(free) / (len(bursts & free) + 1)
@@ -110,10 +96,9 @@ def _is_hourly(hours: Sequence[set[int]], bursts: set[int], free: set[int]) -> b
 
 def _find_bursts(day: Timeline, minutes: set[int], counts: SourceCounts, share: float) -> set[int]:
     """Return which of some minutes had this ``share`` of the extra errors in a kill's counts."""
-    extra_errors = counts.after.errors - counts.after.total * counts.before.share
+    extra_errors = _count_extra_errors(counts)
     requests_per_minute = max(1, counts.after.total) / counts.seconds * MINUTE
-    day_share = sum(day.errors.values()) / max(1, sum(day.requests.values()))
-    usual_share = min(counts.before.share, day_share)
+    usual_share = _find_usual_share(day, counts)
     bursts = set()
     for minute in minutes & day.errors.keys():
         requests = day.requests[minute]
@@ -123,6 +108,24 @@ def _find_bursts(day: Timeline, minutes: set[int], counts: SourceCounts, share: 
         if day.errors[minute] - expected >= max(1, limit, _SIGMAS * math.sqrt(expected)):
             bursts.add(minute)
     return bursts
+
+
+def _has_burst_in_baseline(day: Timeline, counts: SourceCounts) -> bool:
+    """Whether a burst came shortly before the kill, and outside any other.
+
+    Kills in quick succession leave no whole minute free, but the baseline has finer steps.
+    """
+    noise = _SIGMAS * math.sqrt(_find_usual_share(day, counts) * counts.after.total)
+    return counts.bursts[1] >= max(1, _count_extra_errors(counts) * _BURST_SHARE, noise)
+
+
+def _find_usual_share(day: Timeline, counts: SourceCounts) -> float:
+    day_share = sum(day.errors.values()) / max(1, sum(day.requests.values()))
+    return min(counts.before.share, day_share)
+
+
+def _count_extra_errors(counts: SourceCounts) -> float:
+    return counts.after.errors - counts.after.total * counts.before.share
 
 
 def _minutes_of(began: float, ended: float) -> set[int]:
@@ -136,7 +139,7 @@ def weigh_fall(
 ) -> Hurt:
     """Add to a workload's errors in an eviction what speaks against chance.
 
-    ``known`` are the kills that chaosd has records of, without the stalls of :func:`judge_past`.
+    ``known`` are the kills that chaosd has records of, without those in which a gateway stalled.
     """
     # A quiet Service's calm evictions prove nothing, so its errors would never be outweighed.
     if counts.after.total < MIN_CONTROL_REQUESTS:
@@ -144,12 +147,16 @@ def weigh_fall(
     workload = fall.workload
     counted = [each for each in known if each.shown.bystanders and each.shown.bystanders.counted]
     others = [each for each in counted if each.workload not in (kill.workload, workload)]
-    newest = sorted(others, key=lambda each: each.at)[-_COMPARED_KILLS:]
-    has_failed_in_most = sum(workload in each.affected for each in newest) > len(newest) / 2
+    # Each victim counts once, or a second backend that is retested often would hide this one.
+    recent = sorted(others, key=lambda each: each.at)[-_COMPARED_KILLS:]
+    newest = {each.workload: each for each in recent}.values()
+    # A few other victims may be backends of the same Service. With half, it may be the schedule.
+    failed = sum(workload in each.affected for each in newest)
+    may_be_schedule = failed >= max(1, len(newest) / 2)
     failing_until = counts.failing[1] if counts.failing else counts.seconds
     is_weekly = _may_be_weekly(workload, failing_until, kill, counted, others)
     has_own_failures = kill.shown.checks.get(kill.workload, ServiceCheck()).failed > 0
-    if (has_failed_in_most or is_weekly) and not has_own_failures:
+    if (may_be_schedule or is_weekly) and not has_own_failures:
         return fall
     is_specific = past.calm_seconds > 0 and (
         has_own_failures or bool(newest and past.has_yesterday)
