@@ -32,6 +32,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from chaosd.evidence.other_services import (
+    advise_suspect,
     find_other_services,
     has_failing_services,
     is_callers_fault,
@@ -164,6 +165,8 @@ class BystanderEvidence(Struct, frozen=True, gc=False):
     kind: FailureKind
     bystanders: Bystanders
     without_drain: bool = False
+    advice: str | None = None
+    """The next step if the errors of others make the victim a suspect."""
 
 
 def find_bystander_evidence(kill: Kill) -> BystanderEvidence | None:
@@ -196,7 +199,8 @@ def find_bystander_evidence(kill: Kill) -> BystanderEvidence | None:
     victim = None if kill.workload.startswith(f"{NODE}/") else kill.workload
     series = Series(nouns(kill.kind, without_drain=kill.shown.without_drain), victim)
     bystanders = bystanders if bystanders.hurt else _HARMLESS
-    return BystanderEvidence(series, kill.kind, bystanders, kill.shown.without_drain)
+    advice = advise_suspect(kill.shown, kill.workload) if others and others.failing else None
+    return BystanderEvidence(series, kill.kind, bystanders, kill.shown.without_drain, advice)
 
 
 class Cascades:

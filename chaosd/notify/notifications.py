@@ -25,6 +25,7 @@ from chaosd.evidence.completeness import (
 )
 from chaosd.evidence.fixes.patches import may_hold_secret
 from chaosd.evidence.fleet.progress import Progress, Standing
+from chaosd.evidence.other_services import has_failing_services
 from chaosd.evidence.result import FAILURES, result_of
 from chaosd.evidence.stuck_callers import (
     Stay,
@@ -34,7 +35,13 @@ from chaosd.evidence.stuck_callers import (
     summarize_freeze,
 )
 from chaosd.evidence.traffic_findings import with_traffic_findings
-from chaosd.evidence.weakness_table import CALLER_STAYS, NOT_SERVED, WEAKNESSES, Retest
+from chaosd.evidence.weakness_table import (
+    CALLER_STAYS,
+    FAILS_CALLERS,
+    NOT_SERVED,
+    WEAKNESSES,
+    Retest,
+)
 from chaosd.evidence.witness import witness_weaknesses
 from chaosd.evidence.wording.account import Account, tell, tell_intent, tell_loss
 from chaosd.evidence.wording.checks.table import wording_of
@@ -234,6 +241,7 @@ def pending_notifications(situation: Situation, sent: SentLog) -> Iterator[Notif
         *_notify_unblamed_losses(situation),
         *_notify_serving(situation, sent),
         *_notify_weaknesses(situation, sent),
+        *_notify_suspects(situation, sent),
         *_notify_callers(situation, sent),
         *_notify_cascades(situation),
         *_notify_unreadable(situation, sent),
@@ -635,6 +643,25 @@ def _list_retested(intent: Intent, assessed: WorkloadAssessment | None) -> Mappi
 def _weakness_source(intent: Intent) -> tuple[str, type[Check], str | None]:
     check = checks_of_intent(intent, intent.workload)[-1]
     return intent.workload, check_types(check.kind)[-1], check.subject
+
+
+def _notify_suspects(situation: Situation, sent: SentLog) -> Iterator[Notification]:
+    """Tell an owner that other Services had errors in its workload's eviction.
+
+    Services that flap would cause a message for most evictions, so each setup gets only one.
+    """
+    intents = sorted(situation.ledger.all_intents(), key=lambda intent: intent.reserved_at)
+    newest = {intent.workload: intent for intent in intents if has_failing_services(intent.shown)}
+    for workload, intent in newest.items():
+        key = f"suspect {workload} {intent.revision.setup}"
+        if key in sent.notifications or may_outcome_change(intent, situation.now):
+            continue
+        assessed = assess_intent(intent).workloads.get(workload)
+        # A failure has its own message, and so have errors that are a finding already.
+        if assessed is None or assessed.failed or not assessed.outcome.is_conclusive:
+            continue
+        if all(weakness.code != FAILS_CALLERS for weakness in assessed.stored_weaknesses):
+            yield replace(_about_kill(key, intent, situation.zone), note="others had errors")
 
 
 def _notify_callers(situation: Situation, sent: SentLog) -> Iterator[Notification]:

@@ -136,7 +136,7 @@ def test_the_first_strike_says_whose_users_failed_and_what_to_try(url):
     account = tell_intent(intent)
     assert account.word == "recovered"
     assert f"Users of {CART} got 48 errors, which may be chance" in account.cost
-    assert "repeat the test. If the errors come back, change this workload" in account.next_step
+    assert "Next: name a page that its callers request" in account.next_step
     assert assess_intent(intent).workloads[STOCK].may_be_chance(FAILS_CALLERS)
 
 
@@ -147,7 +147,7 @@ def test_a_repeat_fails_the_backend_and_is_its_only_finding(url):
     intent = eviction.count()
     account = tell_intent(intent)
     assert account.word == "not survived"
-    assert account.next_step.startswith("Fix: change this workload or its caller. In this workload")
+    assert account.next_step.startswith("Fix: name a page that its callers request")
     assert f"Users of {CART} got 48 errors, as in 2 earlier such tests" in account.cost
     assert all(fix in account.next_step for fix in ("preStop", "reconnect", "chaosd.io/check-path"))
     assert (codes_of(intent), eviction.list_weak_bystanders()) == ([FAILS_CALLERS], [])

@@ -35,11 +35,10 @@ FIX_AFTER_OUTAGE = (
     "Check whether a restarted pod is Ready before it can serve, and whether callers reconnect."
 )
 FIX_EITHER_SIDE = (
-    "Change this workload or its caller. In this workload, add a preStop sleep, exit gracefully on"
-    " SIGTERM, and make the readiness probe fail until the pod can serve. In the caller, reconnect"
-    " after an error. To tell which is at fault, name a path that the caller uses in this"
-    " workload's chaosd.io/check-path, run `chaosd forgive` for this workload, and test again: if"
-    " that path keeps answering, fix the caller."
+    "Name a page that its callers request in this workload's chaosd.io/check-path, run `chaosd"
+    " forgive` for this workload, and test again. If that page fails too, add a preStop sleep, exit"
+    " gracefully on SIGTERM, and make the readiness probe fail until the pod can serve. If it keeps"
+    " answering, make the caller reconnect after an error."
 )
 NO_COUNTS = "it hasn't received Prometheus' counts for a kill"
 IDLE_CALLER = (

@@ -14,6 +14,7 @@ from enum import StrEnum
 
 from chaosd.evidence.coverage import Basis, BlindSpotKind
 from chaosd.evidence.fleet.later_kills import has_doubtful_timeouts
+from chaosd.evidence.other_services import has_failing_services
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.tested_container import Tested
 from chaosd.evidence.workload_assessment import WorkloadAssessment
@@ -35,6 +36,7 @@ class Unjudged(StrEnum):
     STUCK_CALLER = "stuckCaller"
     WORKER = "worker"
     SLOW_PODS = "slowPods"
+    OTHERS_FAILED = "othersFailed"
 
 
 PHRASES: dict[Unjudged | Spared, str] = {
@@ -46,6 +48,7 @@ PHRASES: dict[Unjudged | Spared, str] = {
     Unjudged.PROBE_FAILED: "in whose test an alert fired, or one of chaosd's probes failed",
     Unjudged.NOT_MEASURED: "that chaosd couldn't measure",
     Unjudged.SLOW_PODS: "whose remaining pods timed out (check their load and dependencies)",
+    Unjudged.OTHERS_FAILED: "in whose test other Services had errors (set chaosd.io/check-path)",
     Unjudged.FORGIVEN: "whose failed recovery was withdrawn with chaosd forgive",
     Unjudged.ONLY_RECOVERY: "only known to become Ready again",
     Unjudged.STUCK_CALLER: "waiting for a fix in a calling service",
@@ -80,7 +83,11 @@ def why_unjudged(assessment: WorkloadAssessment) -> Unjudged:
         return Unjudged.SLOW_PODS
     if assessment.outcome is Outcome.UNMEASURED:
         return Unjudged.NOT_MEASURED
-    # From here on, the measurement worked, but could not show a pass.
+    return _why_no_pass(assessment)
+
+
+def _why_no_pass(assessment: WorkloadAssessment) -> Unjudged:
+    """Say why a measurement that worked could not show a pass."""
     coverage = assessment.coverage
     if not assessment.witnessed and any(
         spot.code is BlindSpotKind.DATA for spot in coverage.blind_spots
@@ -89,6 +96,8 @@ def why_unjudged(assessment: WorkloadAssessment) -> Unjudged:
     # A worker runs jobs. Even if it has a Service, requests to that don't test them.
     if assessment.worker and assessment.checks.result.service and not assessment.witnessed:
         return Unjudged.WORKER
+    if has_failing_services(assessment.shown):
+        return Unjudged.OTHERS_FAILED
     if assessment.measurement.served is Served.NO_SERVICE:
         return Unjudged.NO_SERVICE
     # The kill may not have tested the application's own container.

@@ -20,6 +20,7 @@ from msgspec import Struct
 
 from chaosd.evidence.coverage import CHECKED_BY, Basis, BlindSpot, name_blind_spots
 from chaosd.evidence.fleet.failure_kind_status import Column, FailureKindStatus, Outdated
+from chaosd.evidence.fleet.suspicion import Suspicion, find_suspicion
 from chaosd.evidence.measurement import Measurement
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.wording.checks.table import what_counts
@@ -81,6 +82,8 @@ class Tally(Struct, frozen=True, rename="camel"):
     """In how many kills a witness lost writes."""
     without_drain: bool = False
     """Reboots and terminations without a drain have their own tally, beside those with one."""
+    suspicion: Suspicion | None = None
+    """The errors of other Services that came with the kills, if it may have caused them."""
 
     @property
     def status(self) -> FailureKindStatus:
@@ -212,6 +215,7 @@ def _count_kind(kills: Sequence[WorkloadAssessment], release: str) -> Tally:
         witnessed=sum(bool(kill.witnessed) and kill.is_decided for kill in kills),
         lost_data=sum(kill.has_lost_data for kill in kills),
         without_drain=newest.without_drain,
+        suspicion=find_suspicion(kills),
     )
 
 

@@ -19,11 +19,12 @@ from chaosd.evidence.assessment import Assessment, Caveat, has_callers, list_unp
 from chaosd.evidence.cascades import has_hurt_others
 from chaosd.evidence.coverage import OPEN_CONNECTIONS
 from chaosd.evidence.fixes.fix_list import Fix, fixes_after
-from chaosd.evidence.other_services import has_failing_services, is_callers_fault
+from chaosd.evidence.other_services import advise_suspect, has_failing_services
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.traffic_findings import describe_other_kill, has_unexplained_errors
 from chaosd.evidence.weakness_table import (
     ALL_PODS_ON_NODE,
+    FAILS_CALLERS,
     IGNORES_SIGTERM,
     NO_CAPACITY,
     NOT_RECOVERED,
@@ -57,11 +58,6 @@ _REPEAT_ALONE = "repeat the test while no other one runs"
 _FIND_EVICTOR = (
     "Next: find out what removed the pods that chaosd didn't evict. The Events of their namespaces,"
     " and the logs of the autoscaler and the descheduler, may say."
-)
-_REPEAT_FOR_CALLERS = "Next: repeat the test, to see whether those errors come back."
-_CHECK_CALLERS = (
-    "Next: if they call this workload, check that they reconnect to it after an error. Then repeat"
-    " the test."
 )
 _LET_JOBS_FINISH = (
     "On SIGTERM, make the worker finish its jobs or return them to the queue, and then exit."
@@ -112,6 +108,8 @@ def describe_step_briefly(kill: Kill, assessment: Assessment, workload: str) -> 
     """Give the next step for a table cell. None after a clean survival with nothing to fix."""
     if _needs_test_alone(assessment):
         return as_sentence(_REPEAT_ALONE)
+    if _is_suspect(kill, assessment):
+        return as_sentence(advise_suspect(kill.shown, kill.workload))
     if fixes := fixes_after(assessment):
         if _is_doubted(fixes[0], assessment):
             return "Repeat the test."
@@ -147,7 +145,7 @@ def _choose_step(kill: Kill, assessment: Assessment, workload: str) -> str:
     if _needs_test_alone(assessment):
         command = f"chaosd history --at {kill.at.astimezone(UTC):%Y-%m-%dT%H:%MZ}"
         return f"Next: {_REPEAT_ALONE}. To see what else chaosd did at that time: {command}"
-    if fixes := fixes_after(assessment):
+    if (fixes := fixes_after(assessment)) and not _is_suspect(kill, assessment):
         return _describe_fix(kill, assessment, fixes, workload)
     if outcome is Outcome.UNMEASURED and (assessed := assessment.deciding):
         return _step_to_measure(assessed)
@@ -190,6 +188,14 @@ def _is_doubted(fix: Fix, assessment: Assessment) -> bool:
     return assessment.workloads[fix.workload].may_be_chance(fix.code)
 
 
+def _is_suspect(kill: Kill, assessment: Assessment) -> bool:
+    """Whether all that speaks against the victim is errors of other Services."""
+    is_clean = assessment.outcome.has_passed and not assessment.caveats
+    if not (is_clean and has_failing_services(kill.shown)):
+        return False
+    return all(fix.code == FAILS_CALLERS for fix in fixes_after(assessment))
+
+
 def _needs_test_alone(assessment: Assessment) -> bool:
     """Whether all that was found is errors in real traffic, which another kill may explain."""
     assessed = assessment.deciding
@@ -209,8 +215,8 @@ def _step_after_pass(kill: Kill, assessment: Assessment, workload: str) -> str:
         return "Next: find out what interfered, and repeat the test."
     if workload == kill.workload and (unproven := list_unproven(kill)):
         return f"Next: repeat the test, because it is unclear whether it hit {listed(unproven)}."
-    if has_failing_services(kill.shown):
-        return _CHECK_CALLERS if is_callers_fault(kill.shown, workload) else _REPEAT_FOR_CALLERS
+    if _is_suspect(kill, assessment):
+        return f"Next: {advise_suspect(kill.shown, kill.workload)}."
     if hurt := _find_hurt_by_drain(kill, assessment):
         whose = "it" if hurt.workload == workload else hurt.workload
         return (
