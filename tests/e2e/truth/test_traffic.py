@@ -1,6 +1,7 @@
 """What chaosd reads from Traefik's metrics, against what a client of that Traefik met."""
 
 import re
+import shlex
 import time
 from collections.abc import Mapping
 from contextlib import ExitStack
@@ -30,15 +31,36 @@ _CALM_SECONDS = 220
 _COUNT_SECONDS = 360
 """chaosd asks Prometheus about other workloads four minutes after a kill."""
 
+STOCK, PRICES = (
+    Workload(name, python(unavailable=20), probe="tcp", pre_stop=8) for name in ("stock", "prices")
+)
+"""A new pod is Ready while it answers 503, which chaosd can't see without a path."""
+_CALL_BOTH = """
+daemon off; pid /tmp/nginx.pid; error_log stderr; events {}
+http {
+  access_log off;
+  upstream both { server stock:80 max_fails=0; server prices:80 max_fails=0; }
+  server {
+    listen 8080;
+    location /ready { return 200; }
+    location / { proxy_pass http://both; proxy_next_upstream off; }
+  }
+}
+"""
+_START_CART = f"echo {shlex.quote(_CALL_BOTH)} >/tmp/cart.conf && exec nginx -c /tmp/cart.conf"
+CART = Workload("cart", ("sh", "-c", _START_CART), 1, cpu="100m", probe_path="/ready")
+_GAP_SECONDS = 150
 
-def install(cluster: Cluster, chaosd: Release) -> None:
+
+def install(
+    cluster: Cluster, chaosd: Release, routes: Mapping[Workload, int], *workloads: Workload
+) -> None:
     shop, image, node = chaosd.shop, cluster.extra_image("truth"), cluster.steady_nodes[0]
-    cluster.apply(shop, ingress.manifests(shop, image, node, ROUTES))
+    cluster.apply(shop, ingress.manifests(shop, image, node, routes))
     cluster.apply(shop, [bare_pod("client", image, SLEEP, node, cpu="300m")])
-    for workload in (CONTROL, SOUND, CRASHED, QUIET, BACKEND, PROXY):
+    for workload in (CONTROL, *workloads):
         cluster.apply(shop, workload.manifests(image, cluster.steady_affinity))
         cluster.pod_uids(shop, workload)
-    cluster.wait_until_serving(shop, CRASHED)
     prometheus = {"url": f"http://prometheus.{shop}.svc.cluster.local:9090", "alerts": "none"}
     policies = (chaosd.policy("evict"), chaosd.policy("crash"))
     chaosd.install(chaosd.live(*policies, prometheus=prometheus))
@@ -83,7 +105,8 @@ def test_real_traffic_shows_a_crash_and_names_a_caller_that_stays_ready(
 
 
 def kill_and_compare(cluster: Cluster, chaosd: Release) -> list[Mismatch]:
-    install(cluster, chaosd)
+    install(cluster, chaosd, ROUTES, SOUND, CRASHED, QUIET, BACKEND, PROXY)
+    cluster.wait_until_serving(chaosd.shop, CRASHED)
     met, errors = {}, {}
 
     def count_errors(workload: Workload, client: Client) -> None:
@@ -119,3 +142,36 @@ def kill_and_compare(cluster: Cluster, chaosd: Release) -> list[Mismatch]:
         Mismatch(f"requests for {name} failed: {calls.errors}", calls.disturbance)
         for name, calls in hurt.items()
     ]
+
+
+@pytest.mark.full
+def test_two_faulty_backends_of_one_caller_are_suspects_after_one_kill_each(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    with new_release(cluster, tmp_path) as chaosd:
+        install(cluster, chaosd, {CART: 8001}, STOCK, PRICES, CART)
+        for backend in (STOCK, PRICES):
+            cluster.wait_until_serving(chaosd.shop, backend)
+        client = Client(cluster, chaosd.shop, "client.py", "http", "traefik", "8001", CONTROL.name)
+        try:
+            time.sleep(60)  # without a baseline of three minutes, clear errors still count
+            next_kill = time.monotonic() + _GAP_SECONDS
+            first = kill(chaosd, "evict", STOCK)
+            time.sleep(max(0, next_kill - time.monotonic()))
+            print(wait_for_counts(chaosd, first, kill(chaosd, "evict", PRICES)))
+        finally:
+            met = judge("evict", **client.stop())
+        entries = {it["workload"]: it for it in chaosd.ask("report", chaosd.shop)["workloads"]}
+        text = chaosd.run("report", chaosd.shop).stdout
+
+    counted = 0
+    for backend in (STOCK, PRICES):
+        (tally,) = entries[backend.key(chaosd.shop)]["byAction"]
+        suspicion = tally["suspicion"]
+        (caller,) = suspicion["whose"]
+        assert (caller["workload"], caller["kills"]) == (CART.key(chaosd.shop), 1)
+        assert "chaosd.io/check-path" in suspicion["step"]
+        counted += caller["errors"]
+    assert counted == pytest.approx(len(met.failed_at), rel=0.2)
+    assert not entries[CART.key(chaosd.shop)]["toFix"]
+    assert "2 in whose test other Services had errors" in text
