@@ -14,13 +14,13 @@ from chaosd.cli.session import Session, command, identify_user
 from chaosd.evidence.fleet.control_plane import is_of_control_plane
 from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.selection.known_failures import KnownFailures
-from chaosd.evidence.selection.past_kills import PastKills, summarize_for_sparing
+from chaosd.evidence.selection.past_kills import PastKills, summarize_kills
 from chaosd.history.answer import KnownKills, newest_kills
 from chaosd.history.related import read_related
 from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.ledger.failed_reboots import find_failed_reboot
-from chaosd.ledger.ledger import UNKNOWN, Ledger
+from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.ledger.node_rules import forgive_everywhere
 from chaosd.ledger.refusing_hosts import hosts_to_leave_alone, without_hosts
 from chaosd.ledger.rules import Refusal, note_forgiven, withdraw_failures
@@ -52,13 +52,14 @@ def forgive(session: Session, workload: WorkloadArgument, after_kind: NameArgume
     session.connect_to_change()
     now = session.clock.stamp()
     by = identify_user()
-    withdraws = _has_failure_to_withdraw(session, name)
+    revision = _read_revision(session, name)
+    withdraws = _has_failure_to_withdraw(session, name, revision)
     changed = session.store.change(lambda ledger: forgive_everywhere(ledger, name, by, now))
     is_blocked = isinstance(changed, Refusal) and changed.reasons[0].code is not Code.GONE
     lines = (
         [] if isinstance(changed, Refusal) else [f"chaosd no longer waits for {name} to recover"]
     )
-    effect = None if is_blocked else _describe_forgiving(session, name)
+    effect = None if is_blocked else _describe_forgiving(session, name, revision)
     if effect or (withdraws and not is_blocked):
         note_in_ledger = withdraw_failures if withdraws else note_forgiven
         changed = session.store.change(lambda ledger: note_in_ledger(ledger, name, now))
@@ -84,17 +85,21 @@ def forgive(session: Session, workload: WorkloadArgument, after_kind: NameArgume
     session.print_change({"workload": name, "by": by, "at": now}, *lines)
 
 
-def _has_failure_to_withdraw(session: Session, workload: str) -> bool:
+def _read_revision(session: Session, workload: str) -> Revision:
+    key = WorkloadKey.parse(workload)
+    with suppress(CallFailed):  # it only matters after a rollback to a revision that had failed
+        if key.namespace and (members := read_workload(session.reads, key)):
+            return revision_of(members.workload)
+    return UNKNOWN
+
+
+def _has_failure_to_withdraw(session: Session, workload: str, revision: Revision) -> bool:
     """Whether the report holds a failure against the workload that a person may withdraw."""
     has_pods = workload.count("/") == 2
     if not (has_pods or is_of_control_plane(workload)):  # the report judges no nodes
         return False
     ledger = session.store.read().ledger
     now = session.clock.now()
-    revision = UNKNOWN
-    with suppress(CallFailed):  # it only matters after a rollback to a setup that had failed
-        if has_pods and (members := read_workload(session.reads, WorkloadKey.parse(workload))):
-            revision = revision_of(members.workload)
     kills = [*newest_kills(ledger).values()]
     with suppress(CallFailed):  # `_describe_forgiving` tells the user
         known = _read_kills(session, ledger, workload)
@@ -141,7 +146,7 @@ def _read_witness(session: Session, ledger: Ledger, workload: str) -> dict[str, 
     return answers
 
 
-def _describe_forgiving(session: Session, workload: str) -> str | None:
+def _describe_forgiving(session: Session, workload: str, revision: Revision) -> str | None:
     """Say what forgiving its earlier kills does after the first change; None if nothing."""
     ledger = session.store.read().ledger
     unspared = f"chaosd no longer spares {workload} from what it didn't survive"
@@ -150,17 +155,23 @@ def _describe_forgiving(session: Session, workload: str) -> str | None:
     if (failed := find_failed_reboot(ledger)) and failed.workload == workload:
         return "chaosd may drain nodes for reboots again"
     try:
-        stored = summarize_for_sparing(_read_kills(session, ledger, workload).kills, session.zone)
+        stored = [*summarize_kills(_read_kills(session, ledger, workload).kills, session.zone)]
     except CallFailed as error:
         note(f"can't check whether it failed earlier kills: {describe_error(error)}")
         return None
     past = PastKills.of(stored, ledger, dry_run=False)
-    known = KnownFailures(past.all, ledger.forgiven, session.clock.now(), session.zone)
+    known = KnownFailures(past, ledger.forgiven, session.clock.now(), session.zone)
     callers = known.stuck_callers
     effects = []
-    if any(name == workload for name, _ in known.open):
+    # One that awaits its retest counts too, because a rollback would bring it back.
+    failures = [
+        failure
+        for failure in known.list_open(workload)
+        if failure.tracked and not failure.tracked.standing_in(revision).is_settled
+    ]
+    if not all(failure.is_unclean_exit for failure in failures):
         effects.append(unspared)
-    if workload in known.unclean_exits:
+    if any(failure.is_unclean_exit for failure in failures):
         effects.append(f"chaosd may evict {workload} again, although it didn't exit cleanly")
     falls = known.falls
     if workload in falls:

@@ -10,143 +10,106 @@ The fix belongs in the caller, but only another freeze of the backend can confir
 *retest* may hurt the caller again. So the report, the choice of victims and the messages all ask
 here whether a stay is open or fixed, and whether its retest is used up.
 
-:func:`summarize_freeze` reduces a kill's record to a :class:`PastFreeze`. :class:`StuckCallers`
-replays those, oldest first, to get each :class:`Stay`. Nothing is stored for it.
+``past_freeze`` reduces a kill's record to a :class:`PastFreeze`. :class:`StuckCallers`
+replays those, oldest first, to get each :class:`Stay`. Like any finding, each stands alone, so a
+rollback of the caller or the backend brings it back. Nothing is stored for it.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
+from copy import copy
 from datetime import datetime
-from enum import Enum, auto
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from chaosd.actions import facts_of
-from chaosd.evidence.assessment import assess_workloads
+from chaosd.evidence.fleet.standing import Standing
+from chaosd.evidence.past_freeze import PastFreeze
 from chaosd.evidence.wording.findings.stuck_caller import describe_stuck_caller
-from chaosd.history.records import Kill
-from chaosd.history.revision import has_new_setup
+from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.callers import Caller, Conduct
-from chaosd.ledger.failure_kind import FailureKind
-from chaosd.ledger.ledger import Revision
-from chaosd.ledger.shown import Served
+from chaosd.ledger.ledger import UNKNOWN, Revision
 
-
-class PastFreeze(Struct, frozen=True, gc=False):
-    """What one freeze of a ``backend`` showed of its callers."""
-
-    id: str
-    at: datetime
-    backend: str
-    kind: FailureKind
-    revision: Revision
-    """The backend's release, and its *setup*: a hash of its probes, hooks and the like."""
-    seen: tuple[Caller, ...] = ()
-    """The callers that are judged: other workloads whose calls share an HTTP or gRPC connection."""
-    stuck: tuple[Caller, ...] = ()
-    """The callers that stayed, whether or not they have opted in to chaosd's tests."""
-    is_clear: bool = False
-    """Whether it was a clean test, with a complete summary of the callers."""
-    has_unnamed_caller: bool = False
-    """Whether a caller that chaosd can't name may have stayed."""
-    were_freed: bool = False
-    """Whether the backend saw no harm behind a proxy, or because the container ended in time."""
-    redialed: tuple[Caller, ...] = ()
-    """The callers that let go, but had a new connection waiting at the limit."""
-    has_ended_in_time: bool = False
-    """Whether the container ended by the limit, so that nobody can have stayed."""
-    is_witnessed: bool = False
-    """Whether the backend saw no harm, and a witness confirmed that."""
-    left_service_seconds: float | None = None
-    """How long after it froze the pod left its Service; None if it was not seen to."""
-    has_service_failed: bool = False
-    """Whether chaosd's own new connections failed beyond the limit, so that anybody's would."""
-
-    def find(self, caller: str) -> Caller | None:
-        """Return what a workload did in this freeze, if it was among the judged callers."""
-        return next((seen for seen in self.seen if seen.workload == caller), None)
-
-    def confirms(self, caller: str) -> bool:
-        """Whether this caller sent to the frozen pod, and then let go for good."""
-        seen = self.find(caller)
-        return self.is_clear and seen is not None and seen.has_let_go and seen not in self.redialed
-
-    def has_missed(self, caller: str) -> bool:
-        """Whether it is certain that this caller was neither tested nor hurt."""
-        is_absent = self.is_clear and not self.has_unnamed_caller and self.find(caller) is None
-        return is_absent or self.has_ended_in_time
-
-
-def summarize_freeze(kill: Kill) -> PastFreeze | None:
-    """Summarize a freeze, even one that is under way; None for other kills."""
-    if not facts_of(kill.kind.action).hangs:
-        return None
-    # A freeze without a result blames and clears nobody, but it can still use up a retest.
-    freeze = PastFreeze(kill.id, kill.at, kill.workload, kill.kind, kill.revision)
-    callers = kill.shown.callers
-    if callers is None:
-        return freeze
-    assessed = assess_workloads(kill).get(kill.workload)
-    if assessed is None or not assessed.outcome.is_conclusive:
-        return freeze
-    seen = tuple(caller for caller in callers.seen if caller.is_judged)
-    # If the backend's test saw no harm, no redial is blamed: a witness can overrule the sockets.
-    has_withstood = assessed.has_withstood
-    suspects = () if has_withstood else seen
-    # Any witness lets a backend pass beside a caller that hasn't opted in. But that caller hung all
-    # the same. Only a database's witness speaks for its callers.
-    is_excused = has_withstood and assessed.keeps_data
-    let_go = (caller for caller in suspects if caller.has_let_go)
-    check = assessed.checks.main.result
-    has_proxy = callers.is_judged is False and bool(check.in_mesh or check.proxied)
-    is_clean_pass = assessed.outcome.has_passed and not assessed.has_failed_probe
-    return replace(
-        freeze,
-        seen=seen,
-        stuck=tuple(caller for caller in seen if caller.is_stuck and not is_excused),
-        is_clear=assessed.recovered and not (callers.why or assessed.has_failed_probe),
-        has_unnamed_caller=bool(callers.more) or any(caller.workload is None for caller in seen),
-        were_freed=(callers.were_freed or has_proxy) and has_withstood,
-        left_service_seconds=kill.shown.freeze.left_service if kill.shown.freeze else None,
-        is_witnessed=has_withstood and assessed.witnessed is not None,
-        has_service_failed=check.served is Served.NO,
-        redialed=tuple(caller for caller in let_go if caller.has_redialed(callers.limit)),
-        has_ended_in_time=callers.were_freed and is_clean_pass,
-    )
-
-
-class StayState(Enum):
-    """How far a caller's fix has come, for one backend."""
-
-    OPEN = auto()
-    FREED = auto()
-    """A newer release of the caller let go of another backend's pod, so this backend may be frozen
-    again. That isn't a fix yet, because each channel has its own settings."""
-    FIXED = auto()
+_MAX_STAYS = 10  # of one caller at one backend: as many releases as Kubernetes keeps for a rollback
 
 
 class Stay(Struct, frozen=True):
-    """One caller that stayed on a frozen pod of one backend, and what later freezes showed."""
+    """A finding: one caller stayed on a frozen pod of one backend, or redialed it."""
 
     caller: str
     seen: Caller
     """What the caller did in ``freeze``, and which release it had then."""
     freeze: PastFreeze
-    """The last freeze in which the caller stayed."""
-    state: StayState = StayState.OPEN
+    """The freeze in which the caller stayed."""
+    redial: PastFreeze | None = None
+    """The later freeze in which it redialed, if the finding is about that. ``seen`` then has the
+    release that did so."""
+    standing: Standing = Standing.OPEN
+    """``UNCONFIRMED`` if a newer release let go of another backend's pod. That isn't a fix yet,
+    because each channel has its own settings."""
+    cleared_in: Revision = UNKNOWN
+    """The caller's release that changed the ``standing``."""
+    confirmed_by: PastFreeze | None = None
+    """The freeze that confirmed the fix."""
+    is_moot_in_new_setup: bool = False
+    """Whether a new setup of the backend ends a hang in time, or has a proxy."""
     retested_at: datetime | None = None
     """The time of the last freeze that used up the caller's retest."""
     undecided_freezes: int = 0
     """How many later freezes of the backend decided nothing."""
-    confirmed_by: PastFreeze | None = None
-    """The freeze that confirmed the fix."""
-    redial: PastFreeze | None = None
-    """The last later freeze in which the caller redialed."""
-    redialing_releases: frozenset[str] = frozenset()
-    """The caller's releases that were seen to redial."""
     was_lucky: bool = False
     """Whether the last retest confirmed nothing because of :meth:`may_be_luck`."""
+
+    @property
+    def backend(self) -> str:
+        return self.freeze.backend
+
+    @property
+    def backend_revision(self) -> Revision:
+        """The revision of the backend's pod that the caller was on."""
+        return (self.redial or self.freeze).revision
+
+    @property
+    def last_seen(self) -> datetime:
+        """When the caller was on that pod beyond the limit."""
+        return (self.redial or self.freeze).at
+
+    @property
+    def release(self) -> Revision:
+        """The caller's release that stayed."""
+        return _release_of(self.seen)
+
+    @property
+    def has_kept_sending(self) -> bool:
+        """Whether the caller went on sending. Otherwise it only waited, which fails no backend."""
+        return self.seen.conduct is Conduct.KEPT_SENDING
+
+    def standing_in(self, present: Mapping[str, Revision]) -> Standing:
+        """Return the standing with these workloads' revisions. A change counts while it lasts."""
+        backend, caller = (present.get(name, UNKNOWN) for name in (self.backend, self.caller))
+        is_backend_back = backend.setup and not has_new_setup(self.backend_revision, backend)
+        if self.is_moot_in_new_setup and not (is_backend_back or self.confirmed_by):
+            return Standing.ABSENT
+        is_caller_back = caller.release and not has_new_release(self.release, caller)
+        if is_caller_back and has_new_release(self.release, self.cleared_in):
+            return Standing.OPEN
+        return self.standing
+
+    def is_other_release(self, release: Revision) -> bool:
+        """Whether a release of the caller is known, and not known to be the one that stayed."""
+        is_new = not self.seen.release or has_new_release(self.release, release)
+        return bool(release.release) and is_new
+
+    def after_redial(self, freeze: PastFreeze) -> Stay | None:
+        """Return a new stay if the caller redialed in a later freeze, and is to blame for it."""
+        seen = freeze.find(self.caller)
+        if seen is None or seen not in freeze.redialed or self.standing is Standing.ABSENT:
+            return None
+        # Without a witness, a fix may have been confirmed by luck.
+        if self.confirmed_by and (self.confirmed_by.is_witnessed or freeze.has_service_failed):
+            return None
+        released = replace(self.seen, release=seen.release, template_hash=seen.template_hash)
+        return Stay(self.caller, released, self.freeze, redial=freeze)
 
     def is_fixed_by(self, freeze: PastFreeze) -> bool:
         """Whether a later freeze of the backend confirms the caller's fix."""
@@ -164,7 +127,7 @@ class Stay(Struct, frozen=True):
         if seen is None or freeze.is_witnessed or not freeze.confirms(self.caller):
             return False
         # The same release has waited at a frozen pod before, so it could again.
-        if seen.release in self.redialing_releases:
+        if self.redial and not has_new_release(self.release, _release_of(seen)):
             return True
         closed = seen.closed or 0.0
         # The caller did reach the frozen pod again, and gave that up in time.
@@ -177,36 +140,6 @@ class Stay(Struct, frozen=True):
             return freeze.has_service_failed or self.redial is not None
         # Until the pod left its Service, a new connection could have gone to it again.
         return closed < freeze.left_service_seconds
-
-    def after_redial(self, freeze: PastFreeze) -> Stay | None:
-        """Return this stay after a freeze in which its caller redialed; None after any other."""
-        seen = freeze.find(self.caller)
-        if seen is None or seen not in freeze.redialed:
-            return None
-        # That may have been an outage, so the retest is left to the caller's next release.
-        releases = self.redialing_releases | {seen.release}
-        return replace(
-            self,
-            state=StayState.OPEN,
-            confirmed_by=None,
-            redial=freeze,
-            was_lucky=False,
-            redialing_releases=releases,
-        )
-
-    @property
-    def backend(self) -> str:
-        return self.freeze.backend
-
-    @property
-    def last_seen(self) -> datetime:
-        """When the caller was last on a frozen pod of this backend beyond the limit."""
-        return (self.redial or self.freeze).at
-
-    @property
-    def has_kept_sending(self) -> bool:
-        """Whether the caller went on sending. Otherwise it only waited, which fails no backend."""
-        return self.seen.conduct is Conduct.KEPT_SENDING
 
     def describe(self, zone: str) -> str:
         """Say what was seen, in a phrase that follows the caller's name. ``zone`` dates it."""
@@ -225,78 +158,107 @@ class StuckCallers:
     """The stays that some freezes add up to. Of two records of one freeze, the last counts."""
 
     def __init__(self, freezes: Iterable[PastFreeze] = ()) -> None:
-        self._by_backend: dict[str, dict[str, Stay]] = {}
-        self._by_caller: dict[str, dict[str, Stay]] = {}
+        self._by_backend: dict[str, dict[str, list[Stay]]] = {}
+        self._by_caller: dict[str, dict[str, list[Stay]]] = {}
+        """Both share one list for each pair of caller and backend, oldest first."""
+        self._present: Mapping[str, Revision] = {}
         self.retest_ids: set[str] = set()
         """The IDs of the freezes of a backend that was waiting for a caller's fix."""
         unique = {freeze.id: freeze for freeze in freezes}
         for freeze in sorted(unique.values(), key=lambda freeze: (freeze.at, freeze.id)):
             self._add(freeze)
 
+    def in_revisions(self, present: Mapping[str, Revision]) -> StuckCallers:
+        """Return the same stays, judged by the revisions that some workloads run now."""
+        judged = copy(self)
+        judged._present = present
+        return judged
+
     @property
     def callers(self) -> Collection[str]:
         """The workloads that have stayed on a frozen pod, even if they are fixed."""
         return self._by_caller.keys()
 
-    def of_caller(self, caller: str, *states: StayState) -> Sequence[Stay]:
-        """Return a caller's stays in these states."""
-        return [stay for stay in self._by_caller.get(caller, {}).values() if stay.state in states]
+    def list_all_at(self, backend: str) -> list[Stay]:
+        """List every stay on a backend's pods. Those of one caller are oldest first."""
+        return [stay for pair in self._by_backend.get(backend, {}).values() for stay in pair]
 
-    def at_backend(self, backend: str, *states: StayState) -> Sequence[Stay]:
-        """Return the stays on a backend's pods in these states."""
-        return [stay for stay in self._by_backend.get(backend, {}).values() if stay.state in states]
+    def of_caller(self, caller: str, *standings: Standing) -> Sequence[Stay]:
+        """Return a caller's worst stay at each backend, if it has one of these standings."""
+        return self._list_worst(self._by_caller.get(caller, {}).values(), standings)
+
+    def at_backend(self, backend: str, *standings: Standing) -> Sequence[Stay]:
+        """Return each caller's worst stay at a backend, if it has one of these standings."""
+        return self._list_worst(self._by_backend.get(backend, {}).values(), standings)
+
+    def judge(self, stay: Stay) -> Standing:
+        """Return what has become of one stay."""
+        return stay.standing_in(self._present)
+
+    def _list_worst(
+        self, pairs: Iterable[list[Stay]], standings: Container[Standing]
+    ) -> list[Stay]:
+        worst = (min(reversed(pair), key=self.judge) for pair in pairs)
+        return [replace(it, standing=self.judge(it)) for it in worst if self.judge(it) in standings]
 
     def _add(self, freeze: PastFreeze) -> None:
-        """Update the stays at a backend with its next freeze."""
-        new_stays = {stay.caller: stay for stay in find_stays(freeze)}
-        for stay in self.at_backend(freeze.backend, StayState.OPEN, StayState.FREED):
-            self.retest_ids.add(freeze.id)
-            retested_at = freeze.at if _uses_up_retest(stay, freeze) else stay.retested_at
-            # The caller stayed again. Its new stay must remember whether the retest is used up.
-            if stay.caller in new_stays:
-                new_stays[stay.caller] = replace(new_stays[stay.caller], retested_at=retested_at)
-            elif stay.is_fixed_by(freeze):
-                self._confirm(stay, freeze)
-            elif redialing := stay.after_redial(freeze):
-                self._put(redialing)
-            # The backend has changed, and ends a hang or has a proxy. So drop the stay, but don't
-            # call that the caller's fix.
-            elif freeze.were_freed and has_new_setup(stay.freeze.revision, freeze.revision):
-                del self._by_backend[stay.backend][stay.caller]
-                del self._by_caller[stay.caller][stay.backend]
-            else:
-                count, was_lucky = stay.undecided_freezes + 1, stay.may_be_luck(freeze)
-                undecided = replace(stay, undecided_freezes=count, was_lucky=was_lucky)
-                self._put(replace(undecided, retested_at=retested_at))
-        # Without a witness, a fix may have been confirmed by luck, so a redial reopens the stay.
-        for stay in self.at_backend(freeze.backend, StayState.FIXED):
-            is_proven = stay.confirmed_by is not None and stay.confirmed_by.is_witnessed
-            may_blame = not freeze.has_service_failed
-            if may_blame and not is_proven and (redialing := stay.after_redial(freeze)):
-                self._put(replace(redialing, retested_at=None))
-        for stay in new_stays.values():
-            self._put(stay)
+        """Retest the stays at a backend with its next freeze, and add that freeze's own."""
+        found = {stay.caller: stay for stay in find_stays(freeze)}
+        for stay in self.at_backend(freeze.backend, *Standing):
+            if not stay.standing.is_settled:
+                self.retest_ids.add(freeze.id)
+            if again := found.get(stay.caller) or stay.after_redial(freeze):
+                # The new stay must remember whether the retest is used up.
+                found[stay.caller] = replace(again, retested_at=_find_last_retest(stay, freeze))
+        for caller, pair in self._by_backend.get(freeze.backend, {}).items():
+            pair[:] = (_retest(stay, freeze) for stay in pair)
+            if pair[-1].confirmed_by is freeze:
+                self._free_other_backends(caller, freeze.backend, pair[-1].cleared_in)
+        for caller, stay in found.items():
+            pair = self._by_backend.setdefault(freeze.backend, {}).setdefault(caller, [])
+            pair[:] = [*pair, stay][-_MAX_STAYS:]
+            self._by_caller.setdefault(caller, {})[freeze.backend] = pair
 
-    def _confirm(self, stay: Stay, freeze: PastFreeze) -> None:
-        """Mark a stay as fixed, and free the other backends at which another release stayed."""
-        self._put(replace(stay, state=StayState.FIXED, confirmed_by=freeze))
-        seen = freeze.find(stay.caller)
-        for other in self.of_caller(stay.caller, StayState.OPEN):
-            if seen and seen.release and seen.release != other.seen.release:
-                freed = replace(other, state=StayState.FREED, retested_at=None, undecided_freezes=0)
-                self._put(freed)
+    def _free_other_backends(self, caller: str, backend: str, release: Revision) -> None:
+        """Allow freezes of the backends at which another release stayed than this fixed one."""
 
-    def _put(self, stay: Stay) -> None:
-        self._by_backend.setdefault(stay.backend, {})[stay.caller] = stay
-        self._by_caller.setdefault(stay.caller, {})[stay.backend] = stay
+        def free(stay: Stay) -> Stay:
+            is_open = stay.standing is Standing.OPEN and stay.backend != backend
+            if not (is_open and stay.is_other_release(release)):
+                return stay
+            stay = replace(stay, retested_at=None, undecided_freezes=0)
+            return replace(stay, standing=Standing.UNCONFIRMED, cleared_in=release)
+
+        for pair in self._by_caller[caller].values():
+            pair[:] = map(free, pair)
 
 
-def _uses_up_retest(stay: Stay, freeze: PastFreeze) -> bool:
-    """Whether a freeze counts as the caller's one retest, because it may have hurt it again."""
+def _retest(stay: Stay, freeze: PastFreeze) -> Stay:
+    """Return a stay after a later freeze of its backend."""
+    if stay.standing is Standing.FIXED:
+        return stay
+    if (seen := freeze.find(stay.caller)) and stay.is_fixed_by(freeze):
+        fixed = replace(stay, standing=Standing.FIXED, confirmed_by=freeze, retested_at=None)
+        return replace(fixed, cleared_in=_release_of(seen))
+    # The backend has changed, and ends a hang or has a proxy. That isn't the caller's fix.
+    if freeze.were_freed and has_new_setup(stay.backend_revision, freeze.revision):
+        return replace(stay, is_moot_in_new_setup=True)
+    count, was_lucky = stay.undecided_freezes + 1, stay.may_be_luck(freeze)
+    retested_at = _find_last_retest(stay, freeze)
+    return replace(stay, undecided_freezes=count, was_lucky=was_lucky, retested_at=retested_at)
+
+
+def _find_last_retest(stay: Stay, freeze: PastFreeze) -> datetime | None:
+    """Return when the caller's one retest was used up. This freeze does if it may have hurt it."""
     seen = freeze.find(stay.caller)
     # To blame the same release again only renews the stay, and leaves the retest to the next one.
-    is_renewed = seen is not None and seen in freeze.stuck and seen.release == stay.seen.release
+    is_renewed = seen in freeze.stuck and not stay.is_other_release(_release_of(seen))
     # A freeze under way isn't known to be harmless. It must count, or two backends could be
     # retested at once.
     was_harmless = freeze.has_missed(stay.caller) or stay.may_be_luck(freeze)
-    return stay.state is StayState.OPEN and not (is_renewed or was_harmless)
+    is_used = stay.standing is Standing.OPEN and not (is_renewed or was_harmless)
+    return freeze.at if is_used else stay.retested_at
+
+
+def _release_of(seen: Caller | None) -> Revision:
+    return Revision(seen.release, template_hash=seen.template_hash) if seen else UNKNOWN

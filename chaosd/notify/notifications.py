@@ -24,16 +24,12 @@ from chaosd.evidence.completeness import (
     may_outcome_change,
 )
 from chaosd.evidence.fixes.patches import may_hold_secret
-from chaosd.evidence.fleet.progress import Progress, Standing
+from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.fleet.standing import Standing
 from chaosd.evidence.other_services import has_failing_services
+from chaosd.evidence.past_freeze import summarize_freeze
 from chaosd.evidence.result import FAILURES, result_of
-from chaosd.evidence.stuck_callers import (
-    Stay,
-    StayState,
-    StuckCallers,
-    find_stays,
-    summarize_freeze,
-)
+from chaosd.evidence.stuck_callers import Stay, StuckCallers, find_stays
 from chaosd.evidence.traffic_findings import with_traffic_findings
 from chaosd.evidence.weakness_table import (
     CALLER_STAYS,
@@ -701,7 +697,7 @@ def _is_caller_cleared(situation: Situation, intent: Intent, caller: str) -> boo
     if (kills := situation.list_kills(intent, intent.workload)) is None:
         return False
     stuck = StuckCallers(filter(None, map(summarize_freeze, kills)))
-    return not stuck.of_caller(caller, StayState.OPEN)
+    return not stuck.of_caller(caller, Standing.OPEN)
 
 
 def _notify_cascades(situation: Situation) -> Iterator[Notification]:

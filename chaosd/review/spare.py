@@ -9,7 +9,7 @@ Every policy spares a victim with which another workload falls or hangs: that on
 nothing.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Sequence, Set
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -17,17 +17,15 @@ from msgspec.structs import replace
 from chaosd.actions import facts_of
 from chaosd.calls import CallFailed
 from chaosd.config.model import Policy, TargetKind
+from chaosd.evidence.fleet.standing import Standing
 from chaosd.evidence.selection.caller_retests import CallerRetest, CallerRetests
 from chaosd.evidence.selection.failure import Failure
 from chaosd.evidence.selection.falls import Fall, FallsByVictim
-from chaosd.evidence.selection.known_failures import Failures, KnownFailures
-from chaosd.evidence.selection.repeats import evicts, is_same_action, would_repeat
+from chaosd.evidence.selection.known_failures import KnownFailures
+from chaosd.evidence.selection.repeats import is_same_action, would_repeat
 from chaosd.evidence.weakness_table import FixPlace
-from chaosd.history.kinds import intended_kind
-from chaosd.history.revision import has_new_setup
 from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.kill.measurement_plan import read_named_workload
-from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.reasons import Code, Reason, Reasons
 from chaosd.victims.target import Scope, Target
@@ -43,31 +41,24 @@ _CALLER_ADVICE = {
 class Sparing(Struct, frozen=True):
     """What one policy spares its victims from, during one attempt."""
 
-    failures: Failures = {}
+    known: KnownFailures | None = None
+    failed: Set[str] = frozenset()
+    """The workloads with a failure that the policy heeds. A later kill may have ended it."""
     callers: CallerRetests = field(default_factory=CallerRetests)
-    exits: Mapping[str, Failure] = {}
-    """The workers that didn't exit cleanly. They are spared only from evictions."""
     falls: FallsByVictim = {}
     _bystanders: dict[str, Revision | None] = field(default_factory=dict)
-    _releases: dict[str, str | None] = field(default_factory=dict)
+    _releases: dict[str, Revision] = field(default_factory=dict)
 
     @classmethod
     def of(cls, policy: Policy, known: KnownFailures) -> Sparing:
         """Choose those of the known failures that a policy goes by."""
-        failures = {
-            key: heeded
-            for key, found in known.open.items()
-            if (heeded := [failure for failure in found if _is_heeded(policy, failure)])
-        }
+        failed = {name for name, failure in known.list_unforgiven() if _is_heeded(policy, failure)}
         callers = known.stuck_callers if facts_of(policy.action).hangs else CallerRetests()
-        exits = known.unclean_exits if evicts(policy) and policy.spare_failed is not False else {}
-        if policy.target is TargetKind.NODE:  # a drain reads no exit code, so it is no retest
-            exits = {name: replace(each, fix_place=FixPlace.SETUP) for name, each in exits.items()}
-        return cls(failures, callers, exits, known.falls)
+        return cls(known, failed, callers, known.falls)
 
     @property
     def is_empty(self) -> bool:
-        return not (self.failures or self.exits or self.falls or self.callers.stuck.callers)
+        return not (self.failed or self.falls or self.callers.stuck.callers)
 
     def reasons(
         self,
@@ -76,31 +67,47 @@ class Sparing(Struct, frozen=True):
         workloads: Sequence[str],
         revision: Revision = UNKNOWN,
     ) -> Reasons:
-        """Return why these workloads are spared. See :func:`spare_reasons`. Raises CallFailed."""
-        stays = [stay for name in dict.fromkeys(workloads) for stay in self.callers.sparing(name)]
-        reasons = spare_reasons(self.failures, pod_target, scope, workloads, revision)
+        """Return why these workloads are spared.
+
+        A workload is read unless its ``revision`` is given. Raises CallFailed.
+        """
+        reasons: list[Reason] = []
         for name in dict.fromkeys(workloads):
-            if (failure := self.exits.get(name)) and not failure.may_be_fixed_in(
-                _read_revision(pod_target, scope, name, failure.revision, revision)
-            ):
-                reasons += (Reason(Code.UNCLEAN_EXIT, _explain(name, failure)),)
-        for stay in stays:
-            then = stay.freeze.revision
-            if has_new_setup(then, _read_revision(pod_target, scope, stay.backend, then, revision)):
-                continue
-            if advice := self._advise_on_caller(pod_target, scope, stay.caller):
+            if self.known and name in self.failed:
+                failures = [it for it in self.known.list_open(name) if _is_heeded(scope.policy, it)]
+                reasons += spare_reasons(failures, pod_target, scope, name, revision)
+            reasons += self._caller_reasons(pod_target, scope, name, revision)
+            reasons += self._fall_reasons(pod_target, scope, name, revision)
+        return tuple(reasons)
+
+    def _caller_reasons(
+        self, pod_target: Target, scope: Scope, backend: str, revision: Revision
+    ) -> Iterator[Reason]:
+        """Yield a reason for each caller that would stay on the backend's frozen pod again."""
+        stays = self.callers.stuck.list_all_at(backend)
+        if not stays:
+            return
+        revision = _read_revision(pod_target, scope, backend, stays[-1].backend_revision, revision)
+        for caller in {stay.caller for stay in stays} - self._releases.keys():
+            # Without the release that stayed, chaosd can't recognize another.
+            self._releases[caller] = UNKNOWN
+            if any(it.seen.release for it in self.callers.stuck.of_caller(caller, *Standing)):
+                self._releases[caller] = _read_release(pod_target, scope, caller)
+        present = self._releases | {backend: revision}
+        callers = replace(self.callers, stuck=self.callers.stuck.in_revisions(present))
+        for stay in callers.sparing(backend, revision):
+            retest, caller = callers.retest(stay.caller), stay.caller
+            if not callers.is_retest_due(caller, present[caller]):
                 seen = stay.describe(scope.configuration.windows.zone)
-                reasons += (Reason(Code.STUCK_CALLER, f"{stay.caller} {seen}. {advice}"),)
-        for name in dict.fromkeys(workloads):
-            reasons += tuple(self._fall_reasons(pod_target, scope, name, revision))
-        return reasons
+                advice = f"{_CALLER_ADVICE[retest]} chaosd forgive {caller}"
+                yield Reason(Code.STUCK_CALLER, f"{caller} {seen}. {advice}")
 
     def _fall_reasons(
         self, pod_target: Target, scope: Scope, victim: str, revision: Revision
     ) -> Iterator[Reason]:
         """Yield a reason for each workload that falls with the victim, unless either changed."""
         for fall in self.falls.get(victim, ()):
-            if not would_repeat(scope.policy, fall.kind, fall.of_victim):
+            if not would_repeat(scope.policy, fall.of_victim):
                 continue
             now = _read_revision(pod_target, scope, victim, fall.of_victim.revision, revision)
             if fall.of_victim.may_be_fixed_in(now):
@@ -111,18 +118,6 @@ class Sparing(Struct, frozen=True):
             if now_beside is not None and not fall.of_bystander.may_be_fixed_in(now_beside):
                 yield Reason(Code.HURTS_OTHERS, _explain_fall(victim, fall))
 
-    def _advise_on_caller(self, pod_target: Target, scope: Scope, caller: str) -> str | None:
-        """Say how a stuck caller gets a retest; None if one is due."""
-        retest = self.callers.retest(caller)
-        if retest is CallerRetest.GRANTED:
-            return None
-        if retest is CallerRetest.NEEDS_RELEASE:
-            if caller not in self._releases:
-                self._releases[caller] = _read_release(pod_target, scope, caller)
-            if self.callers.is_new_release(caller, self._releases[caller]):
-                return None
-        return f"{_CALLER_ADVICE[retest]} chaosd forgive {caller}"
-
 
 def _is_heeded(policy: Policy, failure: Failure) -> bool:
     if policy.spare_failed or failure.has_hung_caller:
@@ -130,16 +125,16 @@ def _is_heeded(policy: Policy, failure: Failure) -> bool:
     return policy.spare_failed is None and not failure.is_in_rollouts
 
 
-def _read_release(pod_target: Target, scope: Scope, caller: str) -> str | None:
-    """Read the release that all of a caller's pods run; None if there is none, or it is unknown."""
+def _read_release(pod_target: Target, scope: Scope, caller: str) -> Revision:
+    """Read the release that all of a caller's pods run; ``UNKNOWN`` if there is none."""
     try:
         candidates = read_named_workload(pod_target, scope, caller)
     except CallFailed:  # another tenant's workload must not stop the whole attempt
-        return None
+        return UNKNOWN
     settled = (
         each for each in candidates if all(it.code not in _ROLLING_OUT for it in each.reasons)
     )
-    return next((candidate.release for candidate in settled), None)
+    return next((candidate.revision for candidate in settled), UNKNOWN)
 
 
 def _read_bystander(pod_target: Target, scope: Scope, fall: Fall) -> Revision | None:
@@ -161,30 +156,39 @@ def _explain_fall(victim: str, fall: Fall) -> str:
 
 
 def spare_reasons(
-    failures: Failures,
+    failures: Sequence[Failure],
     pod_target: Target,
     scope: Scope,
-    workloads: Iterable[str],
+    workload: str,
     revision: Revision = UNKNOWN,
-) -> Reasons:
-    """Return a reason for each workload that didn't survive this failure and hasn't changed.
+) -> Iterator[Reason]:
+    """Yield a reason for each harm that a policy would do to a workload again.
 
-    A workload is read unless its ``revision`` is given. Raises CallFailed.
+    ``failures`` are newest first. The workload is read unless its ``revision`` is given. Raises
+    CallFailed.
     """
-    return tuple(
-        Reason(
-            Code.DATA_LOST if failure.has_lost_data else Code.NOT_SURVIVED, _explain(name, failure)
-        )
-        for name in dict.fromkeys(workloads)
-        for failure in _repeated_by(scope.policy, failures, name)
-        if not failure.may_be_fixed_in(
-            _read_revision(pod_target, scope, name, failure.revision, revision)
-        )
-    )
+    policy = scope.policy
+    alike: dict[Hashable, list[Failure]] = {}
+    for failure in failures:
+        if not _would_repeat_in(policy, workload, failure):
+            continue
+        # A drain reads no exit code, so it is no retest.
+        is_in_drain = failure.is_unclean_exit and policy.target is TargetKind.NODE
+        heeded = replace(failure, fix_place=FixPlace.SETUP) if is_in_drain else failure
+        revision = _read_revision(pod_target, scope, workload, failure.revision, revision)
+        if not heeded.may_be_fixed_in(revision):
+            harm = _choose_code(failure), failure.kind, heeded.fix_place, failure.has_recovered
+            alike.setdefault(harm, []).append(heeded)
+    for newest, *older in alike.values():
+        # The newest tells the story. But a release gets no retest if any of them has had one.
+        told = replace(newest, is_retested=any(it.is_retested for it in (newest, *older)))
+        yield Reason(_choose_code(told), f"{workload} {told.summary}. {_advise(workload, told)}")
 
 
-def _explain(workload: str, failure: Failure) -> str:
-    return f"{workload} {failure.summary}. {_advise(workload, failure)}"
+def _choose_code(failure: Failure) -> Code:
+    if failure.is_unclean_exit:
+        return Code.UNCLEAN_EXIT
+    return Code.DATA_LOST if failure.has_lost_data else Code.NOT_SURVIVED
 
 
 def _advise(workload: str, failure: Failure) -> str:
@@ -202,15 +206,11 @@ def _advise(workload: str, failure: Failure) -> str:
     return f"Fix it. Unless that changes its probes, hooks or resources, also run {command}"
 
 
-def _repeated_by(policy: Policy, failures: Failures, workload: str) -> Iterator[Failure]:
-    """Yield the failures of a workload that a policy would cause again."""
+def _would_repeat_in(policy: Policy, workload: str, failure: Failure) -> bool:
     # A node's own failure, such as a boot that never ends, is not about how pods stopped.
-    is_node = WorkloadKey.parse(workload).kind == NODE
-    # A plug-in's kind of failure isn't among the declared ones.
-    for kind in dict.fromkeys((intended_kind(policy), *FailureKind)):
-        for failure in failures.get((workload, kind), ()):
-            if is_same_action(policy, kind) if is_node else would_repeat(policy, kind, failure):
-                yield failure
+    if WorkloadKey.parse(workload).kind == NODE:
+        return is_same_action(policy, failure.kind)
+    return would_repeat(policy, failure)
 
 
 def _read_revision(

@@ -6,7 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.evidence.fleet.progress import Progress, Standing
+from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.fleet.standing import Standing
 from chaosd.evidence.selection.past_kills import summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.wording.account import tell

@@ -8,10 +8,11 @@ from msgspec.structs import replace
 
 from chaosd.evidence.assessment import assess, assess_intent
 from chaosd.evidence.fleet.progress import Progress
-from chaosd.evidence.selection.known_failures import find_open_failures
-from chaosd.evidence.selection.past_kills import PastKills, summarize_for_sparing, summarize_kill
+from chaosd.evidence.fleet.standing import Standing
+from chaosd.evidence.past_freeze import summarize_freeze
+from chaosd.evidence.selection.past_kills import PastKills, summarize_kill, summarize_kills
 from chaosd.evidence.selection.prerequisites import unearned_reasons
-from chaosd.evidence.stuck_callers import StayState, StuckCallers, summarize_freeze
+from chaosd.evidence.stuck_callers import StuckCallers
 from chaosd.evidence.wording.account import tell
 from chaosd.history.old_records import upgrade_kill
 from chaosd.history.records import Kill
@@ -107,9 +108,6 @@ def test_a_weaker_test_neither_ends_sparing_nor_undoes_its_end():
     assert open_failures([failed, weak])
     assert open_failures([failed, checked(5, failing(HEALTH)), weak])
     assert not open_failures([failed, checked(5, page), weak])
-    # Each piece of the history is summarized by itself.
-    pieces = [failed], [checked(5, page), checked(3, HEALTH), weak]
-    assert not find_open_failures(it for piece in pieces for it in summarize_for_sparing(piece))
 
 
 @pytest.mark.parametrize(("is_victim", "outcome"), [(False, "survived"), (True, "recovered")])
@@ -214,7 +212,7 @@ def test_an_old_pass_that_may_be_by_the_health_check_meets_no_after(check, more,
 def test_a_newly_named_path_earns_an_early_retest(checks, path, is_due, draw):
     kills = [checked(0.5 - number / 10, check) for number, check in enumerate(checks)]
     # They are another policy's, so that they use up none of this one's retests.
-    past = PastKills(summarize_for_sparing(replace(each, policy="other") for each in kills))
+    past = PastKills(summarize_kills(replace(each, policy="other") for each in kills))
     names = [WEB, *(f"shop/Deployment/other-{number}" for number in range(50))]
     annotations = {"chaosd.io/check-path": path} if path else {}
     candidates = [
@@ -260,4 +258,4 @@ def test_a_fix_that_an_old_pass_confirmed_stays_confirmed():
     kills = [Kill.of(intent) for intent in ledger.all_intents()]
     callers = StuckCallers(map(summarize_freeze, kills))
     (caller,) = callers.callers
-    assert [stay.state for stay in callers.of_caller(caller, *StayState)] == [StayState.FIXED]
+    assert [stay.standing for stay in callers.of_caller(caller, *Standing)] == [Standing.FIXED]

@@ -6,9 +6,8 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
-from chaosd.evidence.fleet.progress import Progress, Standing
-from chaosd.evidence.selection.past_kills import summarize_for_sparing
-from chaosd.evidence.selection.unclean_exits import find_unclean_exits
+from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.fleet.standing import Standing
 from chaosd.evidence.weakness_table import DROPS_WORK, IGNORES_SIGTERM
 from chaosd.evidence.wording.account import tell
 from chaosd.ledger.ledger import Revision
@@ -16,6 +15,7 @@ from chaosd.ledger.shown import Shown, Weakness
 from chaosd.ledger.worker import Hang, Worker
 from tests.evidence.findings import showed
 from tests.evidence.kills import API, DOWN, KEPT, NEW, NOW, OLD, WEB, checked, kill
+from tests.evidence.sparing import open_failures
 from tests.support.tables import named_rows
 
 HEALTHY = replace(KEPT, worker=Worker())
@@ -100,8 +100,7 @@ def test_an_unclean_exit_ends_only_after_a_change_and_is_never_fixed(
     kills = [evicted(3, 1), *([evicted(1, *retest)] if retest else [])]
     progress = Progress.of_kills(WEB, kills, NOW, present)
     assert (progress.standing_of_weakness(DROPS_WORK), progress.fixed) == (standing, ())
-    failure = find_unclean_exits(summarize_for_sparing(kills[::-1] * 2), "UTC").get(WEB)
-    assert bool(failure and not failure.may_be_fixed_in(present)) is is_spared
+    assert bool(open_failures(kills[::-1] * 2, present)) is is_spared
 
 
 def test_forgiving_withdraws_an_unclean_exit_until_the_retest():

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess, assess_workloads
-from chaosd.evidence.stuck_callers import summarize_freeze
+from chaosd.evidence.past_freeze import summarize_freeze
 from chaosd.evidence.wording.account import details_of, tell
 from chaosd.evidence.wording.long_form import describe_failure, describe_measurement
 from chaosd.history.records import Kill

@@ -20,7 +20,7 @@ from chaosd.cli.verdict import judge_answer
 from chaosd.config.model import Configuration, Prometheus
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.selection.known_failures import KnownFailures
-from chaosd.evidence.selection.past_kills import summarize_kill
+from chaosd.evidence.selection.past_kills import PastKills, summarize_kill
 from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.wording.history_answer import judge_kill
 from chaosd.http import Reply
@@ -155,7 +155,9 @@ def _read_outputs(kill: _Kill, intent: Intent) -> Result:
         message=messages[0].text,
         has_earned_more=not unearned_reasons(harsher, past, record.revision, now, is_asked=False),
         has_withstood=assess(record).workloads[WEB].has_withstood,
-        is_spared=not Sparing.of(kill.policy("web"), KnownFailures(past, {}, now, "UTC")).is_empty,
+        is_spared=not Sparing.of(
+            kill.policy("web"), KnownFailures(PastKills(past), {}, now, "UTC")
+        ).is_empty,
     )
 
 

@@ -4,7 +4,7 @@ from typing import Any
 
 from chaosd.config.model import Action
 from chaosd.evidence.selection.known_failures import KnownFailures
-from chaosd.evidence.selection.past_kills import summarize_for_sparing
+from chaosd.evidence.selection.past_kills import PastKills, summarize_kills
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Shown
 from chaosd.loading.load import load_text
@@ -48,7 +48,7 @@ def find_codes(name: str, kills: list[Kill], keys: str = "", **asked: Any) -> se
     loaded = load_text(text, {}, NOW)
     assert loaded.configuration, loaded.problems
     (policy,) = loaded.configuration.policies
-    known = KnownFailures(summarize_for_sparing(kills), asked.get("forgiven", {}), NOW, "UTC")
+    known = KnownFailures(PastKills(summarize_kills(kills)), asked.get("forgiven", {}), NOW, "UTC")
     no_target: Any = None  # it is only asked for a revision that isn't given
     scope = Scope(loaded.configuration, policy, NOW)
     workloads, revision = [asked.get("workload", WEB)], asked.get("revision", OLD)

@@ -182,6 +182,8 @@ def test_the_history_earns_it_for_90_days(days, is_earned):
 def test_nothing_is_earned_while_the_history_cannot_be_read():
     scene, process = started()
     kill(scene, process, "web", "survived")
+    process.stop()
+    process = scene.process("b", without=("plan",)).start()
     scene.fault(do="status", status=500, path="chaosd-history", count=99)
     assert codes(process.attempt(policy="crash")) == {Code.UNREADABLE}
 

@@ -106,6 +106,16 @@ def test_of_many_releases_only_one_gets_a_retest(name: str) -> None:
     assert shop.is_spared()
 
 
+def test_a_rollback_of_the_victim_brings_its_falls_back() -> None:
+    shop = Shop(FELL, FELL)
+    shop.change("web", NEW_SETUP)
+    shop.kill(None)
+    with shop.scene.cluster.edit("deployments.apps", "shop", "web") as deployment:
+        del deployment["spec"]["template"]["spec"]["containers"][0]["lifecycle"]
+    shop.scene.run(60)
+    assert shop.is_spared()
+
+
 def test_a_harmless_retest_ends_the_sparing() -> None:
     shop = Shop(FELL, FELL)
     shop.change("till", {"image": "fixed"})

@@ -1,4 +1,4 @@
-"""One cache serves policies that need little of the history, and those that need all of it."""
+"""One cache of the history serves every policy."""
 
 from datetime import timedelta
 
@@ -7,10 +7,8 @@ from msgspec.structs import replace
 
 from chaosd.api_client.documents import history_documents
 from chaosd.config.model import Action, Configuration
-from chaosd.evidence.selection.past_kills import summarize_for_sparing
 from chaosd.history.records import Piece
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Ledger, workload_hash
 from chaosd.ledger.shown import Bystanders, Hurt, Shown
 from chaosd.ledger.worker import Worker
@@ -49,17 +47,17 @@ def after_evictions(*checks, traffic=()):
     return scene, TrackRecords(connected.history, connected.clock)
 
 
-def test_after_sees_a_failure_that_sparing_had_no_need_to_keep():
+def list_open(record, workload=WEB):
+    """The failures for which a policy spares a workload, in some revision."""
+    sparing = record.sparing
+    return [*sparing.known.list_open(workload)] if workload in sparing.failed else []
+
+
+def test_after_sees_a_failure_that_no_longer_spares():
     _, records = after_evictions(DOWN, KEPT)
-    assert records.of(EVICT, Ledger(), CONFIGURATION).sparing.is_empty
+    assert not list_open(records.of(EVICT, Ledger(), CONFIGURATION))
     (reason,) = records.of(CRASH, Ledger(), CONFIGURATION).reasons(CANDIDATE)
     assert "it fails sometimes" in reason.detail
-
-
-def test_sparing_keeps_no_result_from_before_the_last_pass():
-    kills = [checked(4, DOWN), checked(3, KEPT), checked(2, KEPT), checked(1, DOWN)]
-    kept = summarize_for_sparing(kills)
-    assert [each.id for each in kept] == [each.id for each in kills[2:]]
 
 
 def test_a_failure_is_dated_in_the_present_time_zone():
@@ -68,7 +66,7 @@ def test_a_failure_is_dated_in_the_present_time_zone():
     for zone, day in (("UTC", today - timedelta(days=1)), ("Pacific/Kiritimati", today)):
         configuration = Configuration(windows=Windows(zone), policies=(EVICT,))
         record = records.of(EVICT, Ledger(), configuration)
-        (failure,) = record.sparing.failures[WEB, FailureKind.EVICT]
+        (failure,) = list_open(record)
         assert f" on {day.day} {day:%B}" in failure.summary
 
 
@@ -135,14 +133,15 @@ def test_one_fall_of_another_workload_earns_a_retest_and_spares_nobody():
 def test_unreadable_totals_hide_no_unclean_exit_from_a_queue():
     scene, records = after_evictions(replace(KEPT, worker=Worker("Celery", 137)))
     scene.fault(do="status", status=500, path="chaosd-history-sums", count=99)
-    assert WEB in records.of(policy(draw="evidence"), Ledger(), CONFIGURATION).sparing.exits
+    (failure,) = list_open(records.of(policy(draw="evidence"), Ledger(), CONFIGURATION))
+    assert failure.is_unclean_exit
 
 
 def test_unreadable_totals_dont_stop_sparing_beside_a_queue():
     scene, records = after_evictions(DOWN)
     scene.fault(do="status", status=500, path="chaosd-history-sums", count=99)
     records.of(policy(draw="evidence"), Ledger(), CONFIGURATION)
-    assert (WEB, FailureKind.EVICT) in records.of(EVICT, Ledger(), CONFIGURATION).sparing.failures
+    assert list_open(records.of(EVICT, Ledger(), CONFIGURATION))
 
 
 def records_for_a_question(about=()):
@@ -158,14 +157,13 @@ def records_for_a_question(about=()):
 def test_the_policies_of_a_question_share_one_judgment_until_the_ledger_changes():
     scene, records = records_for_a_question()
     first, second = (
-        records.of(policy(name, spare_failed=True), Ledger(), CONFIGURATION).sparing.failures
+        records.of(policy(name, spare_failed=True), Ledger(), CONFIGURATION).sparing
         for name in ("first", "second")
     )
-    assert {name for name, _ in first} == {WEB, f"{WEB}-admin"}
-    assert all(second[key][0] is failure for key, (failure,) in first.items())
+    assert first.failed == {WEB, f"{WEB}-admin"}
+    assert second.known is first.known
     forgiven = Ledger(forgiven={workload_hash(WEB): int(scene.now().timestamp())})
-    later = records.of(EVICT, forgiven, CONFIGURATION).sparing.failures
-    assert {name for name, _ in later} == {f"{WEB}-admin"}
+    assert records.of(EVICT, forgiven, CONFIGURATION).sparing.failed == {f"{WEB}-admin"}
 
 
 @pytest.mark.parametrize("asked", [EVICT, CRASH])
@@ -174,8 +172,9 @@ def test_a_question_about_one_workload_judges_only_its_kills(asked):
         records_for_a_question(about)[1].of(asked, Ledger(), CONFIGURATION)
         for about in ((), [CANDIDATE.workload])
     )
-    own = {key: failure for key, failure in whole.sparing.failures.items() if key[0] == WEB}
-    assert narrow.sparing.failures == own
+    own = list_open(whole)
+    assert list_open(narrow) == own
+    assert narrow.sparing.failed == whole.sparing.failed & {WEB}
     assert narrow.reasons(CANDIDATE) == whole.reasons(CANDIDATE)
     assert own or whole.reasons(CANDIDATE)
 
@@ -187,4 +186,5 @@ def test_unreadable_totals_hide_no_kill_from_a_question_about_one_workload(asked
     connected = connection(scene.sandbox, scene.clock)
     scene.fault(do="status", status=status, path="chaosd-history-sums", count=99)
     records = QuestionRecords(connected.history, connected.clock, [CANDIDATE.workload])
-    assert WEB in records.of(asked, Ledger(), CONFIGURATION).sparing.exits
+    (failure,) = list_open(records.of(asked, Ledger(), CONFIGURATION))
+    assert failure.is_unclean_exit

@@ -5,7 +5,8 @@ a fix, and a platform team which fix helps the most services. So this package ta
 kills of the last 90 days and the workloads that run now (the *fleet*). For example, thousands of
 kills become "300 services: 190 need a fix", and one cause in a shared Helm chart.
 
-Read ``report`` first: it builds the report. ``progress`` decides a workload's status, ``tally``
-counts its kills, and ``overview`` sums up the fleet. Pages, JSON and metrics show those counts, and
-``groups`` finds the services behind each. Nothing here reads the cluster or the clock.
+Read ``report`` first: it builds the report. ``standing`` decides what has become of each finding,
+and ``progress`` a workload's status. ``tally`` counts its kills, and ``overview`` sums up the
+fleet. Pages, JSON and metrics show those counts, and ``groups`` finds the services behind each.
+Nothing here reads the cluster or the clock.
 """

@@ -19,7 +19,8 @@ from chaosd.evidence.checks.frozen_pod_callers import suggest_caller_fix
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.obstacles import Unjudged
 from chaosd.evidence.fleet.progress import Fixed, ServiceStatus, ToFix
-from chaosd.evidence.stuck_callers import StayState, StuckCallers
+from chaosd.evidence.fleet.standing import Standing
+from chaosd.evidence.stuck_callers import StuckCallers
 from chaosd.evidence.weakness_table import CALLER_STAYS
 from chaosd.ledger.shown import Weakness
 
@@ -31,7 +32,7 @@ def with_caller_fixes(service: Judgement, stuck: StuckCallers, zone: str) -> Jud
 
 def _with_findings_as_caller(service: Judgement, stuck: StuckCallers, zone: str) -> Judgement:
     """Add a finding for each backend on which a service stays, or else its confirmed fix."""
-    open_stays = stuck.of_caller(service.workload, StayState.OPEN)
+    open_stays = stuck.of_caller(service.workload, Standing.OPEN)
     for stay in open_stays:
         remedy = suggest_caller_fix(stay.seen)
         weakness = Weakness(CALLER_STAYS, f"it {stay.describe(zone)}", remedy)
@@ -42,7 +43,7 @@ def _with_findings_as_caller(service: Judgement, stuck: StuckCallers, zone: str)
     # A caller isn't fixed while it stays on any backend.
     if open_stays:
         return replace(service, status=ServiceStatus.NEEDS_FIX, unjudged=None)
-    fixed_stays = stuck.of_caller(service.workload, StayState.FIXED)
+    fixed_stays = stuck.of_caller(service.workload, Standing.FIXED)
     retests = [stay.confirmed_by for stay in fixed_stays if stay.confirmed_by]
     if not retests:
         return service
@@ -53,13 +54,15 @@ def _with_findings_as_caller(service: Judgement, stuck: StuckCallers, zone: str)
 
 def _with_findings_as_backend(service: Judgement, stuck: StuckCallers, zone: str) -> Judgement:
     """Add what has become of each caller that stayed on a service's frozen pods."""
-    for stay in stuck.at_backend(service.workload, *StayState):
+    for stay in stuck.at_backend(
+        service.workload, Standing.OPEN, Standing.UNCONFIRMED, Standing.FIXED
+    ):
         # "Needs a fix" outranks any status that a caller can give it.
         has_own_fix = service.status is ServiceStatus.NEEDS_FIX
-        if retest := stay.confirmed_by:
+        if stay.standing is Standing.FIXED and (retest := stay.confirmed_by):
             fix = Fixed(CALLER_STAYS, stay.freeze.kind, retest.at, retest.id, stay.caller)
             service = replace(service, fixed=(*service.fixed, fix))
-        elif stay.state is StayState.FREED:
+        elif stay.standing is Standing.UNCONFIRMED:
             # The caller has let go of another backend. Each of its channels has its own settings,
             # so this backend needs its own retest.
             finding = ToFix(CALLER_STAYS, stay.freeze.kind, stay.has_kept_sending)

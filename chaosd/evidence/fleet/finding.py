@@ -10,12 +10,15 @@ So a ``Finding`` asks three ever stricter questions about a later kill:
 2. ``is_ruled_out_by``: did it also have a clear result, and see as much as the first kill?
 3. ``is_fixed_in``: had the workload also changed in the way that the fix needs?
 
-``progress`` asks them for each kill in turn, to decide a workload's status in the report. Kills
+``standing`` asks them for each later kill, to decide what has become of the finding. Kills
 come as *assessments*: what one kill proved of this workload. A *failure* means that the workload
 didn't survive, and a *weakness* is a problem that was seen, with or without a failure. A workload
 changes by a new *setup* (probes, hooks, resources and the like) or a new *release* (any other
 rollout, such as a new image).
 """
+
+from collections.abc import Hashable, Iterator
+from functools import cached_property
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -46,23 +49,16 @@ _CAN_HIDE_A_FAILURE = frozenset(
     {BlindSpotKind.DATA, BlindSpotKind.CALLERS, BlindSpotKind.REQUESTS, BlindSpotKind.RECONNECTING}
 )
 """The blind spots of a test (what it can't see) behind which the same failure could go on."""
-_MAX_INHERITED = 8  # a tenant can fail at a new route in every kill
 
 
-class Finding(Struct, frozen=True):
+class Finding(Struct, frozen=True, dict=True):
     """A ``weakness`` that a kill showed of a workload, or else the workload's failure."""
 
     assessment: WorkloadAssessment
     """The kill that showed the finding."""
     weakness: Weakness | None = None
-    is_intermittent: bool = False
-    """Whether the workload has passed the same test since, without the change that a fix needs."""
-    is_established: bool = False
-    """Whether an earlier kill, which ``chaosd forgive`` can't withdraw, has shown it too."""
-    inherited: tuple[AdditionalCheck, ...] = ()
-    """The ``failed_checks`` of the finding that it has replaced."""
 
-    @property
+    @cached_property
     def failed_checks(self) -> tuple[AdditionalCheck, ...]:
         """The checks besides the main one that failed, and that a retest must clear.
 
@@ -72,18 +68,8 @@ class Finding(Struct, frozen=True):
         """
         if self.weakness:
             return ()
-        main, witnessed = self.assessment.checks.main, self.assessment.witnessed
         failed = self.assessment.checks.with_effect(Effect.FAILS)
-        own = [check for check in failed if not check.is_excused_by(witnessed)]
-        # A check that failed alone asks more of a retest than one that failed with the Service. So
-        # an inherited check is only dropped if this kill has repeated it in the same way.
-        repeated = {(type(check), main.result.served) for check in own}
-        inherited = []
-        for check in self.inherited:
-            is_repeated = (type(check), check.main.result.served) in repeated
-            if not (is_repeated and check.is_cleared_by(main, witnessed)):
-                inherited.append(check)
-        return *inherited[:_MAX_INHERITED], *own
+        return tuple(it for it in failed if not it.is_excused_by(self.assessment.witnessed))
 
     @property
     def failed_callers(self) -> set[str]:
@@ -101,8 +87,6 @@ class Finding(Struct, frozen=True):
     @property
     def may_be_withdrawn(self) -> bool:
         """Whether ``chaosd forgive`` withdraws the finding. Nothing excuses lost data."""
-        if self.is_established:
-            return False
         is_harm = self.assessment.has_own_failure or self.is_unclean_exit or self.may_be_chance
         return is_harm and not self.assessment.has_lost_data
 
@@ -116,7 +100,7 @@ class Finding(Struct, frozen=True):
         """Whether a later kill may have missed the finding only because a worker was idle."""
         return self.facts.is_about_exit and later.worker is not None
 
-    @property
+    @cached_property
     def code(self) -> str:
         """The code under which the report lists the finding, such as ``dropsConnections``."""
         return self.weakness.code if self.weakness else self.assessment.failure_code
@@ -126,13 +110,19 @@ class Finding(Struct, frozen=True):
         """What is known of all findings with this code, such as where their fix lies."""
         return facts_of_weakness(self.code)
 
-    @property
-    def key(self) -> object:
-        """The finding's identity. A newer finding with the same key replaces it."""
+    @cached_property
+    def key(self) -> Hashable:
+        """Equal for findings of the same problem, which the report lists only once."""
         return self.weakness.key if self.weakness else (self.sort, self.explained_by)
 
+    @cached_property
+    def likeness(self) -> Hashable:
+        """Equal for findings that repeat each other: the same would fix or forgive them."""
+        revision, checks = self.assessment.revision, frozenset(map(type, self.failed_checks))
+        return self.key, revision.stable_setup or revision.setup, self.may_be_withdrawn, checks
+
     @property
-    def sort(self) -> object:
+    def sort(self) -> Hashable:
         """What makes two failures the same failure, whichever weaknesses explain them."""
         assessment = self.assessment
         # If a partial drain's failure replaced a full one's, a partial pass would clear both.
@@ -147,7 +137,13 @@ class Finding(Struct, frozen=True):
         weaknesses = [self.weakness] if self.weakness else self.assessment.failures
         return next((weakness.remedy for weakness in weaknesses if weakness.code == self.code), "")
 
-    @property
+    @cached_property
+    def explained_failure(self) -> Finding | None:
+        """For a weakness, the failure of the same kill that it can explain, if any."""
+        failure = Finding(self.assessment)
+        return failure if self.weakness and self.code in failure.explained_by else None
+
+    @cached_property
     def explained_by(self) -> frozenset[str]:
         """For a failure, the codes of the same kill's weaknesses that can explain it."""
         return frozenset(() if self.weakness else (cause.code for cause in self.assessment.causes))
@@ -268,6 +264,13 @@ class Finding(Struct, frozen=True):
         if later.worker and _rank_method(later) >= _rank_method(earlier):
             return True
         return _repeats_failed_requests(earlier, later) and _sees_as_much(earlier, later)
+
+
+def list_findings(kill: WorkloadAssessment) -> Iterator[Finding]:
+    """Yield the findings that the report lists for a kill: its weaknesses, then its failure."""
+    yield from (Finding(kill, weakness) for weakness in kill.stored_weaknesses)
+    if kill.has_own_failure:
+        yield Finding(kill)
 
 
 def _exceeds_old_tolerance(earlier: WorkloadAssessment, later: Witnessed) -> bool:

@@ -9,7 +9,7 @@ For example, ``RecentAssessments(kills, now)["shop/Deployment/web"]`` gives what
 proved. It is no cache: it lasts for one report or scan, and each lookup does the work again.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import override
 
@@ -42,6 +42,11 @@ class RecentAssessments(Mapping[str, list[WorkloadAssessment]]):
                     self._entries.setdefault(workload, []).append(assessment)
             else:  # an assessment is several times as large as its kill's JSON
                 self._entries.setdefault(kill.workload, []).append(to_json(kill))
+
+    def of(self, workload: str) -> Sequence[WorkloadAssessment]:
+        """Return what each recent kill proved of a workload, if it had any."""
+        # A lookup assesses kills, and `get` would turn a bug's KeyError into "untested".
+        return self[workload] if workload in self else ()
 
     @override
     def __getitem__(self, workload: str) -> list[WorkloadAssessment]:

@@ -39,7 +39,8 @@ from chaosd.evidence.fleet.rounds import Round, describe_rounds
 from chaosd.evidence.fleet.status_log import StatusLog
 from chaosd.evidence.fleet.tally import Tally, count_by_kind, outdated_kinds, recovery_times
 from chaosd.evidence.outcome import EVIDENCE_SPAN
-from chaosd.evidence.stuck_callers import PastFreeze, StuckCallers, summarize_freeze
+from chaosd.evidence.past_freeze import PastFreeze, summarize_freeze
+from chaosd.evidence.stuck_callers import StuckCallers
 from chaosd.evidence.weakness_table import LOSES_DATA
 from chaosd.evidence.witness import weakness_of_loss
 from chaosd.evidence.wording.checks.table import what_counts
@@ -331,11 +332,6 @@ class _Kills:
         self.coincidences = cascades.coincidences()
         """The workloads that failed during others' kills, but too seldom to rule out chance."""
 
-    def of(self, workload: str) -> Sequence[WorkloadAssessment]:
-        """Return what each recent kill proved of a workload."""
-        # A lookup assesses kills, and `get` would turn a bug's KeyError into "untested".
-        return self.assessments[workload] if workload in self.assessments else ()
-
     def _note_side_effects(self, cascades: Cascades, kills: Iterable[Kill]) -> Iterator[Kill]:
         """Pass on the kills, which can be read only once, and note whom the recent ones hurt."""
         for kill in kills:
@@ -367,7 +363,7 @@ def judge_workloads(
     past = _Kills(kills, now)
     # Of kube-system, only cluster DNS is listed, once a node has died with all its pods.
     for name, revision in running.system.items():
-        if any(assessment.is_cluster_dns for assessment in past.of(name)):
+        if any(assessment.is_cluster_dns for assessment in past.assessments.of(name)):
             running = replace(running, workloads={**running.workloads, name: revision})
     affected = (*past.fallen, *past.coincidences, *past.stuck.callers)
     known = (*past.assessments, *affected, *running.failing_checks)
@@ -377,7 +373,9 @@ def judge_workloads(
     for name in names:
         # The present setup is only worth a read if a kill has recorded one to compare it with.
         is_unknown = running.workloads.get(name, UNKNOWN) == UNKNOWN
-        if is_unknown and any(assessment.revision.setup for assessment in past.of(name)):
+        if is_unknown and any(
+            assessment.revision.setup for assessment in past.assessments.of(name)
+        ):
             revisions[name] = find_revision(name)
     if revisions:
         running = replace(running, workloads={**running.workloads, **revisions})
@@ -386,7 +384,7 @@ def judge_workloads(
     control_plane: list[ControlPlaneFinding] = []
     for name in sorted(filter(is_of_control_plane, past.assessments)):
         if running.place.has(name):
-            progress = Progress(past.of(name), withdrawals=running.withdrawals(name))
+            progress = Progress(past.assessments.of(name), withdrawals=running.withdrawals(name))
             control_plane += describe_failures(name, progress, running.zone)
     empty = Evidence(now, services=0, survived=0, weak=0, untested=0, workloads=(), since=since)
     empty = replace(empty, control_plane=tuple(control_plane))
@@ -416,7 +414,7 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _K
     risks = running.nightly.get(workload, ())
     profile = running.profiles.get(workload) or Profile()
     revision = running.workloads.get(workload, UNKNOWN)
-    assessments = past.of(workload)
+    assessments = past.assessments.of(workload)
     older_kills = running.sums.get(workload)
     counted = since_last_change(assessments, revision)
     by_action = count_by_kind(counted, revision.release)
@@ -473,7 +471,7 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _K
         spared=_why_spared(profile, newest, has_failing_check=workload in running.failing_checks),
         status_changes=running.statuses.correct(workload, changes),
     )
-    return with_caller_fixes(judgement, past.stuck, running.zone)
+    return with_caller_fixes(judgement, past.stuck.in_revisions(running.workloads), running.zone)
 
 
 def _why_spared(

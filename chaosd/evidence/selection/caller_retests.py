@@ -20,15 +20,14 @@ from enum import Enum, auto
 
 from msgspec import Struct, field
 
-from chaosd.evidence.stuck_callers import Stay, StayState, StuckCallers
-from chaosd.ledger.ledger import workload_hash
+from chaosd.evidence.fleet.standing import Standing
+from chaosd.evidence.stuck_callers import Stay, StuckCallers
+from chaosd.history.revision import has_new_setup
+from chaosd.ledger.ledger import UNKNOWN, Revision, workload_hash
 
 _MAX_FREEZES_OUT_OF_TURN = 3
 """How many freezes of a backend may skip the queue without deciding anything. A caller may use only
 one of the backend's pods, or none any more."""
-_MAX_REDIALING_RELEASES = 3
-"""How many of a caller's releases may *redial*: disconnect in a retest, but then wait at the frozen
-pod again. Each such retest may have been an outage, and a caller may be released daily."""
 
 
 class CallerRetest(Enum):
@@ -51,43 +50,48 @@ class CallerRetests(Struct, frozen=True):
     forgiven: Mapping[str, int] = {}
     """When ``chaosd forgive`` last ran for a workload, in Unix seconds, by ``workload_hash``."""
 
-    def sparing(self, backend: str) -> Sequence[Stay]:
-        """Return the stays that spare a backend, unless its setup is new or a retest is due."""
-        stays = self.stuck.at_backend(backend, StayState.OPEN)
-        return [stay for stay in stays if not self._is_forgiven(backend, stay.last_seen)]
+    def sparing(self, backend: str, revision: Revision = UNKNOWN) -> Sequence[Stay]:
+        """Return each caller's newest stay that spares a backend, unless a retest is due."""
+        newest = {
+            stay.caller: stay
+            for stay in self.stuck.list_all_at(backend)
+            if self.stuck.judge(stay) is Standing.OPEN
+            if not has_new_setup(stay.backend_revision, revision)
+            if not self._is_forgiven(backend, stay.last_seen)
+        }
+        return [*newest.values()]
 
     def retest(self, caller: str) -> CallerRetest:
         """Say what the retest depends on, for a caller with an open stay."""
-        stays = self.stuck.of_caller(caller, StayState.OPEN)
-        newest = max(stays, key=lambda stay: stay.freeze.at)
+        stays = self.stuck.of_caller(caller, Standing.OPEN)
+        newest = max(stays, key=lambda stay: stay.last_seen)
         retests = [stay.retested_at for stay in stays if stay.retested_at]
         # Forgiving grants only one retest, so it must be newer than the last stay and retest.
-        last_at = max(retests + [stay.last_seen for stay in stays])
-        if self._is_forgiven(caller, last_at):
+        if self._is_forgiven(caller, max([newest.last_seen, *retests])):
             return CallerRetest.GRANTED
-        redialing = {release for stay in stays for release in stay.redialing_releases}
-        if retests or len(redialing) >= _MAX_REDIALING_RELEASES:
+        if retests:
             return CallerRetest.USED_UP
         return CallerRetest.NEEDS_RELEASE if newest.seen.release else CallerRetest.RELEASE_UNKNOWN
 
-    def is_new_release(self, caller: str, release: str | None) -> bool:
-        """Whether a caller's release is known, and wasn't seen to stay on any backend or redial."""
-        stays = self.stuck.of_caller(caller, StayState.OPEN)
-        if any(release in stay.redialing_releases for stay in stays):
-            return False
-        return bool(release) and all(stay.seen.release != release for stay in stays)
+    def is_retest_due(self, caller: str, release: Revision) -> bool:
+        """Whether a caller with an open stay may meet a freeze again, with the release it runs."""
+        retest, stays = self.retest(caller), self.stuck.of_caller(caller, Standing.OPEN)
+        is_released = all(stay.is_other_release(release) for stay in stays)
+        return retest is CallerRetest.GRANTED or (
+            retest is CallerRetest.NEEDS_RELEASE and is_released
+        )
 
     def may_skip_queue(self, backend: str) -> bool:
         """Whether a backend should be frozen ahead of its turn, to confirm a caller's fix.
 
         That matters only for a backend that is no longer spared.
         """
-        stays = self.stuck.at_backend(backend, StayState.OPEN, StayState.FREED)
+        stays = self.stuck.at_backend(backend, Standing.OPEN, Standing.UNCONFIRMED)
         return any(stay.undecided_freezes < _MAX_FREEZES_OUT_OF_TURN for stay in stays)
 
     def is_held_up(self, caller: str) -> bool:
         """Whether forgiving this caller would allow a retest."""
-        is_stuck = bool(self.stuck.of_caller(caller, StayState.OPEN))
+        is_stuck = bool(self.stuck.of_caller(caller, Standing.OPEN))
         return is_stuck and self.retest(caller) is not CallerRetest.GRANTED
 
     def _is_forgiven(self, workload: str, since: datetime) -> bool:

@@ -8,20 +8,29 @@ policy skips web. But chaosd has to retest at some point, or it could never conf
 For example, web drops connections because it has no preStop hook. A new image changes nothing, but
 a new hook is a new setup, and allows a retest. If the fix may lie in the image, as when web is
 Ready too early, one new release gets a retest too.
+
+A *worker* takes jobs from a queue, so test requests can't show that an eviction hurt it. Its exit
+code can: a Celery worker that is still busy at the end of its grace period is killed with code 137.
+:func:`unclean_exit_of` makes that a ``Failure`` too.
 """
 
 from datetime import datetime
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct
+from msgspec.structs import replace
 
+from chaosd.evidence.checks.service import follows_pod
+from chaosd.evidence.fleet.standing import Standing, TrackedFinding
 from chaosd.evidence.selection.rollouts import is_in_rollouts
 from chaosd.evidence.weakness_table import FixPlace
 from chaosd.evidence.wording.long_form import describe_failure
+from chaosd.evidence.worker_figures import describe_exit
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import nouns
 from chaosd.history.records import Kill
 from chaosd.history.revision import has_new_release, has_new_setup
+from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Served
 
@@ -30,6 +39,7 @@ class Failure(Struct, frozen=True):
     """A kill that did a workload harm, and that the workload is spared from."""
 
     at: datetime
+    kind: FailureKind
     revision: Revision
     """The release and the setup that the workload had then."""
     summary: str
@@ -52,12 +62,10 @@ class Failure(Struct, frozen=True):
     """Whether a caller without a name hung too, which has agreed to nothing."""
     is_in_rollouts: bool = False
     """Whether each rollout has this failure too, so that an eviction adds no new harm."""
-
-    @property
-    def harm(self) -> tuple[bool, ...]:
-        """Equal for failures of one kind that the same policies would repeat."""
-        how = self.took_several, self.without_drain, self.fix_place is FixPlace.CLUSTER
-        return *how, self.has_recovered, self.has_hung_caller, self.is_in_rollouts
+    is_unclean_exit: bool = False
+    """Whether the harm is that a worker may have cut off its jobs."""
+    tracked: TrackedFinding | None = None
+    """What later kills have made of it; None until they are judged, and for another's fall."""
 
     @property
     def awaits_release(self) -> bool:
@@ -67,6 +75,8 @@ class Failure(Struct, frozen=True):
 
     def may_be_fixed_in(self, revision: Revision) -> bool:
         """Whether the workload has changed enough to meet this failure again."""
+        if self.tracked and self.tracked.standing_in(revision) is not Standing.OPEN:
+            return True
         is_released = self.awaits_release and has_new_release(self.revision, revision)
         return is_released or has_new_setup(self.revision, revision)
 
@@ -101,6 +111,7 @@ def failure_of(kill: Kill, assessment: WorkloadAssessment, zone: str) -> Failure
     place = assessment.fix_place if assessment.has_own_failure else FixPlace.SETUP
     return Failure(
         assessment.at,
+        assessment.kind,
         assessment.revision,
         summary,
         assessment.policy,
@@ -112,6 +123,20 @@ def failure_of(kill: Kill, assessment: WorkloadAssessment, zone: str) -> Failure
         has_hung_caller=_has_hung_unknown_caller(assessment),
         is_in_rollouts=is_in_rollouts(assessment),
     )
+
+
+def unclean_exit_of(assessed: WorkloadAssessment, zone: str) -> Failure | None:
+    """Return the failure of a worker that didn't exit cleanly when it was evicted, or else None."""
+    worker = assessed.worker
+    if not (worker and worker.has_unclean_exit and follows_pod(assessed.kind)):
+        return None
+    day = assessed.at.astimezone(ZoneInfo(zone))
+    summary = (
+        f"{describe_exit(worker)} in the eviction on {day.day} {day:%B}, so another one may"
+        " cut off its jobs"
+    )
+    failure = Failure(assessed.at, assessed.kind, assessed.revision, summary, assessed.policy)
+    return replace(failure, fix_place=FixPlace.RELEASE, is_unclean_exit=True)
 
 
 def _has_hung_unknown_caller(assessment: WorkloadAssessment) -> bool:

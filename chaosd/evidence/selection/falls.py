@@ -7,11 +7,13 @@ changes, or somebody runs ``chaosd forgive`` for it. Nor are its nodes drained.
 
 Kills are compared within a *series*: those of one kind and one victim. All nodes count as one
 victim, but only a node that the bystander fell with is spared. :mod:`chaosd.evidence.cascades`
-decides what is more than chance. This module gives it only the kills since either workload was
-forgiven or got a new *setup* (its probes, hooks, resources and so on).
+decides what is more than chance. This module gives it the kills of each *setup* of the victim (its
+probes, hooks, resources and so on) apart, so that a rollback brings their falls back. Of those, it
+leaves out what came before either workload was forgiven, or the bystander got a new setup.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import chain
 from zoneinfo import ZoneInfo
 
 from msgspec import Struct
@@ -23,21 +25,21 @@ from chaosd.evidence.selection.past_kills import PastKill
 from chaosd.evidence.weakness_table import FixPlace
 from chaosd.evidence.wording.findings.bystanders import describe_symptom
 from chaosd.history.revision import has_new_release, has_new_setup
-from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import Hurt
 from chaosd.text import several
 
+_MAX_SETUPS = 10  # as many as Kubernetes keeps for a rollback
+
 
 class Fall(Struct, frozen=True):
-    """A ``bystander`` that falls in this ``kind`` of kill of a victim.
+    """A ``bystander`` that falls in one kind of kill of a victim.
 
     The fix can lie in either workload, so each has a ``Failure`` that says which change allows a
     retest. Both have the same ``summary``, which follows the bystander's name.
     """
 
     bystander: str
-    kind: FailureKind
     of_victim: Failure
     of_bystander: Failure
 
@@ -56,7 +58,7 @@ def find_sparing_falls(
         if kill.bystander_evidence:  # what the kill showed of bystanders
             by_series.setdefault(kill.bystander_evidence.series, []).append(kill)
     falls: dict[str, list[Fall]] = {}
-    for series in by_series.values():
+    for series in chain.from_iterable(map(_split_by_setup, by_series.values())):
         # Only the newest kills of a series are evidence.
         if not any(map(_list_hurt, series[:MAX_KILLS])):
             continue
@@ -64,6 +66,16 @@ def find_sparing_falls(
         for victim, fall in _find_in_series(counted, is_forgiven, zone):
             falls.setdefault(victim, []).append(fall)
     return falls
+
+
+def _split_by_setup(kills: Sequence[PastKill]) -> Iterator[list[PastKill]]:
+    """Yield the kills of each of a victim's last setups. ``kills`` are newest first."""
+    for _ in range(_MAX_SETUPS):
+        newest = next((kill.revision for kill in kills if kill.revision.setup), UNKNOWN)
+        yield [kill for kill in kills if not has_new_setup(kill.revision, newest)]
+        kills = [kill for kill in kills if has_new_setup(kill.revision, newest)]
+        if not kills:
+            return
 
 
 def _find_in_series(
@@ -83,13 +95,12 @@ def _find_in_series(
 
 
 def _since_last_change(kills: Sequence[PastKill], bystander: str) -> Iterator[PastKill]:
-    """Yield the newest kills, back to the last new setup of the victim or of the bystander."""
+    """Yield the newest kills, back to the last new setup of the bystander."""
     # A kill records a bystander's setup only if that fell, so take the newest that is known.
     revisions = (_revision_in(kill, bystander) for kill in kills)
     newest = next((revision for revision in revisions if revision.setup), UNKNOWN)
     for kill in kills:
-        has_victim_changed = has_new_setup(kill.revision, kills[0].revision)
-        if has_victim_changed or has_new_setup(_revision_in(kill, bystander), newest):
+        if has_new_setup(_revision_in(kill, bystander), newest):
             return
         yield kill
 
@@ -122,12 +133,12 @@ def _build_fall(
         known = [revision for revision in revisions if revision.setup] or [UNKNOWN]
         # A new release gets one retest. That is used up if the release has changed since then.
         is_retested = any(has_new_release(known[-1], revision) for revision in known)
-        failure = Failure(last.at, known[0], summary, last.policy, FixPlace.RELEASE, is_retested)
-        return replace(failure, without_drain=beside.without_drain)
+        failure = Failure(last.at, beside.kind, known[0], summary, last.policy, FixPlace.RELEASE)
+        return replace(failure, is_retested=is_retested, without_drain=beside.without_drain)
 
     of_victim = build_failure([kill.revision for kill in sparing])
     of_bystander = build_failure([_revision_in(kill, bystander) for kill in sparing])
-    return Fall(bystander, beside.kind, of_victim, of_bystander)
+    return Fall(bystander, of_victim, of_bystander)
 
 
 def _list_hurt(kill: PastKill) -> Sequence[Hurt]:
@@ -139,5 +150,5 @@ def _revision_in(kill: PastKill, bystander: str) -> Revision:
     """Return the release and setup with which a bystander fell in a kill, or else ``UNKNOWN``."""
     for hurt in _list_hurt(kill):
         if hurt.workload == bystander and hurt.revision:
-            return Revision(*hurt.revision)
+            return Revision(*hurt.revision, hurt.template_hash)
     return UNKNOWN

@@ -14,7 +14,7 @@ state, in which each is an *intent*. :class:`PastKills` joins the two.
 """
 
 import zlib
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
 from hashlib import sha256
 from sys import intern
@@ -24,19 +24,17 @@ from msgspec import Struct
 from msgspec.structs import astuple, replace
 
 from chaosd.evidence.assessment import assess, assess_intent
-from chaosd.evidence.cascades import MAX_KILLS, BystanderEvidence, Series, find_bystander_evidence
-from chaosd.evidence.checks.service import follows_pod
+from chaosd.evidence.cascades import BystanderEvidence, find_bystander_evidence
 from chaosd.evidence.coverage import Basis
-from chaosd.evidence.fleet.finding import Finding
-from chaosd.evidence.fleet.later_kills import decides_after, ends_sparing, may_end_sparing
+from chaosd.evidence.fleet.finding import list_findings
+from chaosd.evidence.fleet.later_kills import decides_after
 from chaosd.evidence.other_services import has_failing_services
-from chaosd.evidence.outcome import Outcome
+from chaosd.evidence.outcome import EVIDENCE_SPAN, Outcome
+from chaosd.evidence.past_freeze import PastFreeze, summarize_freeze
 from chaosd.evidence.proxy_doubts import ProxyDoubts, method_of_pass, proxy_of
 from chaosd.evidence.selection.dead_ends import DeadEnd, dead_end_of
-from chaosd.evidence.selection.failure import Failure, failure_of
-from chaosd.evidence.stuck_callers import PastFreeze, summarize_freeze
+from chaosd.evidence.selection.failure import Failure, failure_of, unclean_exit_of
 from chaosd.evidence.tested_container import Aim, Tested
-from chaosd.evidence.weakness_table import CALLER_STAYS
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.history.kinds import kind_of_failure
 from chaosd.history.records import Kill
@@ -45,7 +43,6 @@ from chaosd.ledger.ledger import Intent, Ledger, Revision, Verdict
 from chaosd.ledger.packing import to_json
 from chaosd.ledger.proxied import Proxied
 from chaosd.ledger.shown import Method, ServiceCheck
-from chaosd.ledger.worker import Worker
 
 # Created at import: msgspec may crash if two threads decode a type for the first time at once.
 _DECODER = msgspec.json.Decoder(Kill)
@@ -68,19 +65,18 @@ class PastKill(Struct, frozen=True, gc=False):
     aim: Aim = Aim()
     """What exactly was hit, such as which container."""
 
+    has_finding: bool = False
+    """Whether it showed a weakness, a failure or other harm of this workload."""
+    record: bytes | None = None
+    """The compressed kill. It is unpacked only for a workload with a finding."""
+    dictionary: bytes = b""
+    """The zlib dictionary of ``record``, which many kills share."""
+
     # For ``spareFailed``.
-    tested_kind: FailureKind | None = None
-    """The kind of failure that it really met; None without a conclusive result."""
-    dependency: str | None = None
-    """What a cut took away from it."""
     failure: Failure | None = None
     """The harm that the workload should be spared from, if there was any."""
-    may_end_sparing: bool = False
-    """Whether it is a pass: a clear result without a failure, which may end an earlier one."""
-    test_hash: int = 0
-    """Equal for kills that were measured alike, so that one's pass can stand for the others."""
-    worker: Worker | None = None
-    """How it exited, if it is a worker and was evicted."""
+    unclean_exit: Failure | None = None
+    """The same for a worker's jobs, which the kill may have cut off."""
     freeze: PastFreeze | None = None
     """What its callers did, if it was frozen."""
     bystander_evidence: BystanderEvidence | None = None
@@ -97,18 +93,12 @@ class PastKill(Struct, frozen=True, gc=False):
     """How chaosd called its Service, if it passed by that alone, so that a proxy could fake it."""
     may_be_false_pass: bool = False
     """Whether it survived only by a path that may have been its health check."""
-    record: bytes | None = None
-    """The compressed kill. It is unpacked only for a workload with a failure and a later pass."""
-    dictionary: bytes = b""
-    """The zlib dictionary of ``record``, which many kills share."""
 
     # For the queue.
-    has_finding: bool = False
-    """Whether it showed a failure or a weakness, other than a caller's."""
+    tested_kind: FailureKind | None = None
+    """The kind of failure that it really met, if any."""
     awaits_repeat: bool = False
     """Whether real traffic showed harm or another workload fell, which only a repeat confirms."""
-    has_real_harm: bool | None = None
-    """Whether real traffic showed harm, or ruled it out; None if it couldn't be judged."""
     dead_end: DeadEnd = DeadEnd.NO
     """Whether it would have no verdict again, with the same setup and ``check_settings``."""
     check_settings: str | None = None
@@ -135,50 +125,10 @@ def unpack_records(kills: Iterable[PastKill]) -> Iterator[Kill]:
             yield _DECODER.decode(zlib.decompressobj(zdict=kill.dictionary).decompress(kill.record))
 
 
-def list_standing_failures(kills: Iterable[PastKill]) -> list[PastKill]:
-    """List the failed kills that no later pass has ended. The kills can come in any order."""
-    standing: list[PastKill] = []
-    for series in group_by_failure(kills).values():
-        # Only the whole records tell whether a pass ends a failure. To unpack and judge them is
-        # slow, so failures stay packed until a pass follows, and alike ones are compared only once.
-        packed: list[PastKill] = []
-        alike: dict[Hashable, tuple[Finding, list[PastKill]]] = {}
-        for kill in series:
-            if kill.failure:
-                packed.append(kill)
-            elif kill.may_end_sparing and (packed or alike):
-                for failed in packed:
-                    finding = Finding(_assess_again(failed))
-                    key = finding.key, failed.aim, failed.test_hash
-                    earlier = alike[key][1] if key in alike else []
-                    alike[key] = finding, [*earlier, failed]
-                packed = []
-                passed = _assess_again(kill)
-                for group, (finding, _) in list(alike.items()):
-                    if ends_sparing(finding, passed):
-                        del alike[group]
-        standing += packed
-        for _, failures in alike.values():
-            standing += failures
-    return standing
-
-
-def group_by_failure(
-    kills: Iterable[PastKill],
-) -> dict[tuple[str, FailureKind, str | None], list[PastKill]]:
-    """Group the conclusive kills by workload, kind and dependency, oldest first."""
-    groups: dict[tuple[str, FailureKind, str | None], list[PastKill]] = {}
-    # Times are in whole seconds. Within one second, the failure wins.
-    for kill in sorted(kills, key=lambda kill: (kill.at, kill.failure is not None)):
-        if kill.tested_kind is not None:
-            groups.setdefault((kill.workload, kill.tested_kind, kill.dependency), []).append(kill)
-    return groups
-
-
-def _assess_again(kill: PastKill) -> WorkloadAssessment:
-    """Unpack a summary's record, and judge its workload in full."""
-    (record,) = unpack_records([kill])
-    return assess(record).workloads[kill.workload]
+def list_recent(kills: Iterable[PastKill], now: datetime) -> list[PastKill]:
+    """List the kills that haven't expired."""
+    begins = now - EVIDENCE_SPAN
+    return [kill for kill in kills if kill.at >= begins]
 
 
 def collect_proxy_doubts(kills: Iterable[PastKill]) -> ProxyDoubts:
@@ -223,61 +173,16 @@ def summarize_kill(kill: Kill, zone: str = "UTC", dictionary: bytes = b"") -> It
         has_caveat = bool(assessment.caveats_of(workload))
         summary = _summarize_result(kill, assessed, zone, has_caveat=has_caveat)
         if workload == target:
-            worker = assessed.worker if follows_pod(kill.kind) else None
             # Any tenant can restart its pods, so a fall must not lift the victim's dead end.
             awaits_fall = has_fall and summary.dead_end is DeadEnd.NO
             summary = replace(
                 summary,
                 kind=intended,
                 freeze=freeze,
-                worker=worker,
                 bystander_evidence=beside,
                 awaits_repeat=summary.awaits_repeat or awaits_fall,
             )
         yield replace(summary, record=record, dictionary=dictionary)
-
-
-def summarize_for_sparing(kills: Iterable[Kill], zone: str = "UTC") -> list[PastKill]:
-    """Summarize only what ``spareFailed`` needs, for a chaosd without ``after`` or a queue.
-
-    A pass hides all earlier results of the same test, so of a thousand passes only one is kept.
-    """
-    summaries = [*summarize_kills(kills, zone)]
-    standing = {(kill.id, kill.workload) for kill in list_standing_failures(summaries)}
-    passes = sorted((kill for kill in summaries if kill.may_end_sparing), key=lambda kill: kill.at)
-    last_passes = {_test_of(kill): kill.at for kill in passes}
-    last_alike = {(_test_of(kill), kill.test_hash): kill.at for kill in passes}
-    compared = _find_compared(summaries)
-    return [
-        replace(kill, proxied=None, check_settings=None)  # these take memory of their own
-        for kill in summaries
-        # Other rules need these even if they passed: workers' exits, freezes, harm that has yet to
-        # repeat, and the kills in which other workloads are compared.
-        if kill.worker
-        or kill.freeze
-        or kill.awaits_repeat
-        or (kill.bystander_evidence and kill.id in compared)
-        # An open failure.
-        or (kill.id, kill.workload) in standing
-        # The last pass among those that were measured alike.
-        or (kill.may_end_sparing and kill.at >= last_alike[_test_of(kill), kill.test_hash])
-        # Any result since the last pass.
-        or (kill.tested_kind and kill.at >= last_passes.get(_test_of(kill), kill.at))
-    ]
-
-
-def _find_compared(kills: Iterable[PastKill]) -> set[str]:
-    """Return the IDs of each victim's newest kills, which show who else goes down with it."""
-    by_series: dict[Series, list[str]] = {}
-    for kill in sorted(kills, key=lambda kill: kill.at, reverse=True):
-        if kill.bystander_evidence:
-            by_series.setdefault(kill.bystander_evidence.series, []).append(kill.id)
-    return {kill_id for ids in by_series.values() for kill_id in ids[:MAX_KILLS]}
-
-
-def _test_of(kill: PastKill) -> Hashable:
-    """Return a key that is equal for the kills that put one workload through the same failure."""
-    return kill.workload, kill.tested_kind, kill.dependency, kill.aim
 
 
 def _summarize_result(
@@ -287,9 +192,8 @@ def _summarize_result(
     # Only a workload that didn't recover is forgiven.
     outcome = Outcome.FAILED if assessed.is_forgiven else assessed.outcome
     # A client that stayed on a frozen pod needs the fix itself, so that is no finding here.
-    has_own_weakness = any(weakness.code != CALLER_STAYS for weakness in assessed.weaknesses)
-    has_failed = outcome is Outcome.FAILED and not assessed.is_callers_fault
-    failure = failure_of(kill, assessed, zone)
+    failure, unclean_exit = failure_of(kill, assessed, zone), unclean_exit_of(assessed, zone)
+    has_harm = bool(failure or unclean_exit or assessed.is_forgiven)
     return PastKill(
         id=kill.id,
         workload=assessed.workload,
@@ -299,20 +203,17 @@ def _summarize_result(
         revision=assessed.revision,
         outcome=outcome,
         aim=assessed.aim,
-        tested_kind=assessed.kind if assessed.outcome.is_conclusive else None,
-        dependency=assessed.dependency,
+        has_finding=has_harm or any(list_findings(assessed)),
         failure=failure,
-        may_end_sparing=failure is None and may_end_sparing(assessed),
-        test_hash=_hash_test(assessed),
+        unclean_exit=unclean_exit,
+        tested_kind=assessed.kind,
         decides_after=decides_after(assessed),
         has_caveat=has_caveat,
         proxied=proxy_of(assessed),
         passed_by=method_of_pass(assessed),
-        has_finding=has_failed or (outcome.is_conclusive and has_own_weakness),
         awaits_repeat=any(
             assessed.may_be_chance(weakness.code) for weakness in assessed.weaknesses
         ),
-        has_real_harm=assessed.has_real_harm,
         dead_end=DeadEnd.NO if has_caveat else dead_end_of(assessed),
         check_settings=assessed.shown.check_settings,
         may_be_false_pass=_may_be_false_pass(assessed),
@@ -335,22 +236,6 @@ def _find_path_hash(check: ServiceCheck) -> str | None:
     # Releases up to 0.5.0 stored no hash, but their test of a page still counts.
     has_tested_page = check.method is Method.PATH and not check.may_be_health_check
     return "" if check.service and not has_tested_page else None
-
-
-def _hash_test(assessed: WorkloadAssessment) -> int:
-    """Hash how a workload was measured in a kill, as far as that decides what a pass can end."""
-    result, shown, witnessed = assessed.checks.main.result, assessed.shown, assessed.witnessed
-    door = shown.front_door
-    test = (
-        (assessed.outcome, assessed.has_withstood, assessed.has_failed_probe),
-        (result.served, result.method, result.service, result.port, result.path, result.path_hash),
-        sorted({spot.code for spot in assessed.coverage.blind_spots}),
-        sorted(shown.passed),
-        shown.kept is None,
-        door and (door.route, door.served),
-        witnessed and (witnessed.tolerance, witnessed.lost),
-    )
-    return int.from_bytes(sha256(repr(test).encode()).digest()[:7])
 
 
 def _summarize_intent(intent: Intent, zone: str) -> Iterable[PastKill]:

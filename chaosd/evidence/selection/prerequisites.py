@@ -14,9 +14,9 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 
 from chaosd.config.model import Policy
-from chaosd.evidence.fleet.progress import Standing
+from chaosd.evidence.fleet.standing import Standing
 from chaosd.evidence.outcome import EVIDENCE_SPAN, Outcome
-from chaosd.evidence.selection.past_kills import PastKill, collect_proxy_doubts, unpack_records
+from chaosd.evidence.selection.past_kills import PastKill, collect_proxy_doubts, list_recent
 from chaosd.evidence.selection.standings import Standings
 from chaosd.history.kinds import nouns, possible_kinds
 from chaosd.history.revision import has_new_setup
@@ -48,7 +48,7 @@ def unearned_reasons(
     ``is_asked`` comes from :func:`is_asked_for`. ``withdrawals`` are the times at which ``chaosd
     forgive`` withdrew its failures, in Unix seconds. ``standings`` is a cache.
     """
-    recent = [kill for kill in kills if now - kill.at <= EVIDENCE_SPAN]
+    recent = list_recent(kills, now)
     counted = [kill for kill in recent if kill.decides_after]
     for kind in map(FailureKind, policy.after):
         of_kind = (kill for kill in reversed(counted) if kill.kind == kind)
@@ -92,20 +92,6 @@ def _describe_consent(policy: Policy, last: PastKill) -> str:
     return f"its owner can {step}"
 
 
-def _has_failed_last_full_drain(kills: Sequence[PastKill]) -> bool:
-    """Whether only partial drains have passed since a full one failed, with whatever setup."""
-    if all(kill.outcome is not Outcome.FAILED for kill in kills):
-        return False  # as for most of a fleet, whose records can stay packed
-    for kill in reversed(kills):
-        has_result = kill.outcome.has_passed or kill.outcome is Outcome.FAILED
-        if kill.kind is not FailureKind.DRAIN or not has_result:
-            continue
-        # A partial drain moves one pod of a workload, where a full one may take several.
-        if not any(record.shown.partial_drain for record in unpack_records([kill])):
-            return kill.outcome is Outcome.FAILED
-    return False
-
-
 def _explain_unfixed_failure(
     last: PastKill,
     kills: Sequence[PastKill],
@@ -117,30 +103,32 @@ def _explain_unfixed_failure(
 
     ``last`` is its newest pass, and ``kills`` are all that still count.
     """
-    if last.kind is FailureKind.DRAIN and _has_failed_last_full_drain(kills):
+    unsettled = (standings or Standings()).judge(kills, withdrawals)
+    of_kind = [tracked for tracked in unsettled.findings if tracked.kind is last.kind]
+    failures = [tracked for tracked in of_kind if tracked.is_failure]
+    worst = min((tracked.standing_in(revision) for tracked in failures), default=Standing.ABSENT)
+    # A partial drain moves one pod of a workload, where a full one may take several.
+    if last.aim.is_partial_drain and not worst.is_settled and _has_failed_full_drain(kills):
         return "it failed its last full drain, and only another full drain can retest that"
-    # The report's judgement is slow, and most workloads need none: they have no failure, or only
-    # with another setup. That is certain only by the stable hash of a setup. With the older hash,
-    # the kills in between may still tie a failure to this setup.
-    harmful = (kill for kill in kills if kill.outcome is Outcome.FAILED or kill.has_real_harm)
-    revisions = (kill.revision for kill in harmful if kill.kind is last.kind)
-    are_outdated = all(then.stable_setup and has_new_setup(then, revision) for then in revisions)
-    if are_outdated and not withdrawals:
-        return None
-    judgement = (standings or Standings()).judge(last.kind, kills, revision, withdrawals)
     noun, _ = nouns(last.kind)
     step = f"Fix it, or run chaosd forgive {last.workload} if something else caused that failure"
-    if not judgement.has_failure_to_withdraw:  # it has lost data
-        step = f"For the fix, run chaosd report {last.workload}"
+    if any(it.standing_in(revision).needs_fix and not it.may_be_withdrawn for it in failures):
+        step = f"For the fix, run chaosd report {last.workload}"  # as after lost data
     reasons = {
         Standing.OPEN: f"it failed an earlier {noun}, and no kill has confirmed a fix. {step}",
         Standing.INTERMITTENT: f"it fails sometimes. Its last {noun} passed, but an earlier one"
         f" failed, and chaosd saw no fix in between. {step}",
         Standing.WITHDRAWN: f"its failed {noun} was forgiven, but it still needs a new pass",
     }
-    if judgement.awaits_repeat and judgement.standing not in reasons:
+    may_be_chance = any(it.standing_in(revision) is Standing.MAY_BE_CHANCE for it in of_kind)
+    if may_be_chance and worst not in reasons:
         return f"real requests failed in an earlier {noun}, and no retest has ruled that out"
-    return reasons.get(judgement.standing)
+    return reasons.get(worst)
+
+
+def _has_failed_full_drain(kills: Sequence[PastKill]) -> bool:
+    drains = (kill for kill in kills if kill.kind is FailureKind.DRAIN)
+    return any(kill.outcome is Outcome.FAILED and not kill.aim.is_partial_drain for kill in drains)
 
 
 def _explain_false_pass(last: PastKill, kills: Sequence[PastKill]) -> str | None:

@@ -19,7 +19,7 @@ are spared only once their pods are read, as by a full budget, stay at the head 
 attempt limits how many of them it passes, and then picks at random.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence, Set
 from datetime import UTC, datetime, timedelta
 from enum import IntEnum
 from itertools import islice
@@ -27,10 +27,17 @@ from itertools import islice
 from msgspec import Struct, field
 
 from chaosd.config.model import Policy
-from chaosd.evidence.outcome import EVIDENCE_SPAN, Outcome
+from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.selection.caller_retests import CallerRetests
 from chaosd.evidence.selection.dead_ends import MAX_TEMPORARY_ERRORS, DeadEnd, hash_check_settings
-from chaosd.evidence.selection.past_kills import PastKill, PastKills
+from chaosd.evidence.selection.past_kills import PastKill, PastKills, list_recent
+from chaosd.evidence.selection.standings import (
+    RetestReason,
+    Retests,
+    Standings,
+    Unsettled,
+    list_retests,
+)
 from chaosd.history.kinds import intended_kind
 from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.k8s.owner_keys import CHECK_PATH
@@ -43,19 +50,6 @@ _MAX_UNJUDGED_RETESTS = 3
 """After so many retests whose real traffic couldn't be judged, a workload waits for its turn."""
 _AGING_AFTER_RELEASE = 3
 """A test counts as so many times older once there is a newer release."""
-
-
-class RetestReason(IntEnum):
-    """Why a workload may skip the queue. The more likely fix is the lower one."""
-
-    SETUP = 0
-    FORGIVEN = 1
-    """Somebody has withdrawn the failure with ``chaosd forgive``."""
-    RELEASE = 2
-    NONE = 3
-    """Nothing has changed, but harm in real traffic or another workload's fall may be chance."""
-    PATH = 4
-    """Its owner has named a path that the last kill didn't test."""
 
 
 _RETEST_GAPS = {
@@ -79,96 +73,60 @@ class _QueuePart(IntEnum):
     TESTED = 2
 
 
-class _RetestState(Struct, gc=False):
-    """When a workload last had its turn for one kind of failure, and what a retest could confirm.
+class _TurnsTaken(Struct, gc=False):
+    """The turns that a workload has had for one kind of failure, and which of them were retests."""
 
-    It is built by adding the workload's kills, oldest first. This only orders the queue. Whether a
-    finding is fixed is up to the report.
-    """
-
+    unsettled: Unsettled = field(default_factory=Unsettled)
     withdrawals: Sequence[int] = ()
     """When ``chaosd forgive`` withdrew the workload's failures, in Unix seconds."""
+    kinds: set[FailureKind | None] = field(default_factory=set)
+    """The kinds of failure that these turns came to."""
+    harsher: Set[FailureKind] = frozenset()
+    """The kinds that come ``after`` this one."""
     last_turn: PastKill | None = None
     """The newest kill. Even one without a result counts, so that nobody is killed over and over."""
     last_clear: PastKill | None = None
     """The newest kill that passed or had a finding."""
-    finding: PastKill | None = None
-    """The newest finding of this kind of failure, unless a pass has closed it."""
-    has_failed: bool = False
-    """Whether it has failed since it was last forgiven and retested."""
-    findings_by_kind: dict[FailureKind, PastKill] = field(default_factory=dict)
-    """The open findings of this kind, and of the harsher kinds that come ``after`` it."""
     retested_at: dict[RetestReason, datetime] = field(default_factory=dict)
     """When each kind of change last got a retest."""
     retest_ids: set[str] = field(default_factory=set)
-    tries_left: int = 0
-    """How many more retests it may get to confirm or rule out harm in real traffic."""
+    unjudged_retests: int = 0
+    """How many turns have come since the last one whose harm may be chance."""
 
     def add(self, kill: PastKill) -> None:
-        """Take in the workload's next kill of this kind."""
-        change = self.find_change(kill.revision, kill.at, kill.path_hash)
+        """Take in the workload's next turn."""
+        due = self.unsettled.due_before.get(kill.id, ())
+        change = self.find_change(due, kill.revision, kill.at, kill.path_hash)
         if change is not None:
             self.retested_at[change] = kill.at
             self.retest_ids.add(kill.id)
-        is_still_failed = self.has_failed and change is not RetestReason.FORGIVEN
-        self.has_failed = kill.outcome is Outcome.FAILED or is_still_failed
-        # After a failure, a pass without any change only shows that the workload fails sometimes.
-        is_unchanged = change in (None, RetestReason.PATH)
-        may_be_luck = is_unchanged and self.finding and self.finding.outcome is Outcome.FAILED
-        if kill.has_finding:
-            self.finding = kill
-        elif kill.outcome.has_passed and not may_be_luck:
-            self.finding = None
-        self.note_finding(kill)
-        self._count_try(kill)
+        self.kinds.add(kill.tested_kind)
+        self.unjudged_retests = 0 if kill.awaits_repeat else self.unjudged_retests + 1
         self.last_turn = kill
         if kill.has_finding or kill.outcome.has_passed:
             self.last_clear = kill
 
-    def _count_try(self, kill: PastKill) -> None:
-        """Keep a retest due for as long as no kill's real traffic could be judged."""
-        if kill.has_real_harm and kill.awaits_repeat:
-            self.tries_left = _MAX_UNJUDGED_RETESTS
-        elif kill.has_real_harm is None and kill.outcome is not Outcome.FAILED:
-            self.tries_left = max(0, self.tries_left - 1)
-        else:
-            self.tries_left = 0
-
-    def note_finding(self, kill: PastKill) -> None:
-        """Open or close the finding for this kill's kind of failure."""
-        earlier = self.findings_by_kind.get(kill.kind)
-        # A setup may fail only one kill in two, so its own pass doesn't end a failure.
-        has_failed = earlier and earlier.outcome is Outcome.FAILED and earlier.revision.setup
-        if earlier and has_failed and not has_new_setup(earlier.revision, kill.revision):
-            return
-        if kill.has_finding:
-            self.findings_by_kind[kill.kind] = kill
-        elif kill.outcome.has_passed:
-            self.findings_by_kind.pop(kill.kind, None)
-
     def find_change(
-        self, revision: Revision, now: datetime, path_hash: str | None
+        self, due: Retests, revision: Revision, now: datetime, path_hash: str | None
     ) -> RetestReason | None:
         """Return why a workload deserves a retest, with this revision and named path, or None."""
+        reasons = {reason for kind, reason in due if kind in self.kinds}
         # A new setup has to earn the harsher failures again. So their findings need this gentler
         # kill first, unless the setup has had it.
-        last_clear, findings = self.last_clear, self.findings_by_kind.values()
-        is_due = findings and (last_clear is None or has_new_setup(last_clear.revision, revision))
-        if is_due and any(has_new_setup(finding.revision, revision) for finding in findings):
-            return RetestReason.SETUP
-        last = self.last_turn
-        if self.withdrawals and last and self.has_failed:
-            turn_at = last.at.timestamp()
-            if any(turn_at < forgiven_at <= now.timestamp() for forgiven_at in self.withdrawals):
-                return RetestReason.FORGIVEN
-        if self.finding and has_new_setup(self.finding.revision, revision):
-            return RetestReason.SETUP
-        if self.finding and has_new_release(self.finding.revision, revision):
-            return RetestReason.RELEASE
-        if self.tries_left or (last and last.awaits_repeat):
-            return RetestReason.NONE
-        has_new_path = path_hash and last and last.path_hash not in (None, path_hash)
-        return RetestReason.PATH if has_new_path else None
+        is_new = self.last_clear is None or has_new_setup(self.last_clear.revision, revision)
+        if is_new and any((kind, RetestReason.SETUP) in due for kind in self.harsher):
+            reasons.add(RetestReason.SETUP)
+        if last := self.last_turn:
+            # Forgiving earns one turn, whatever comes of it.
+            if not any(last.at.timestamp() < at <= now.timestamp() for at in self.withdrawals):
+                reasons.discard(RetestReason.FORGIVEN)
+            if self.unjudged_retests >= _MAX_UNJUDGED_RETESTS:
+                reasons.discard(RetestReason.NONE)
+            if last.awaits_repeat:
+                reasons.add(RetestReason.NONE)
+            if path_hash and last.path_hash not in (None, path_hash):
+                reasons.add(RetestReason.PATH)
+        return min(reasons, default=None)
 
 
 def _find_harsher_kinds(kind: FailureKind, policies: Sequence[Policy]) -> set[FailureKind]:
@@ -197,7 +155,9 @@ class Turns:
         long_ago: Mapping[str, int],
         policies: Iterable[Policy] = (),
         callers: CallerRetests | None = None,
+        standings: Standings | None = None,
     ) -> None:
+        self._standings = standings or Standings()
         self._callers = callers or CallerRetests()
         self._policy = policy
         self._kind = intended_kind(policy)
@@ -205,25 +165,30 @@ class Turns:
         self._past = past
         self._now = now
         self._long_ago = long_ago
-        self._states: dict[str, _RetestState] = {}
+        self._states: dict[str, _TurnsTaken] = {}
         self._group_retests: dict[tuple[str, str], float] = {}
         """When each namespace and each Helm chart last had a retest, in Unix seconds."""
 
-    def _state_of(self, workload: str) -> _RetestState:
+    def _list_turns(self, workload: str) -> list[PastKill]:
+        """List a workload's kills that count as its turns under this policy, oldest first."""
+        # A policy with ``take`` aims at several pods. Its kills count for it, however many pods
+        # they came to.
+        own = self._policy.name if self._policy.take else None
+        kills = self._past.of_workload(workload)
+        return [kill for kill in kills if kill.kind == self._kind or kill.policy == own]
+
+    def _state_of(self, workload: str) -> _TurnsTaken:
         """Replay a workload's past kills, once for each draw."""
         kills = self._past.of_workload(workload)
         if not kills:
-            return _RetestState()
+            return _TurnsTaken()
         if workload not in self._states:
-            self._states[workload] = state = _RetestState(self._past.withdrawals(workload))
-            for kill in kills:
-                # A policy with ``take`` aims at several pods. Its kills count for it, however many
-                # pods they came to.
-                is_own_take = self._policy.take and kill.policy == self._policy.name
-                if kill.kind == self._kind or is_own_take:
-                    state.add(kill)
-                elif kill.kind in self._harsher:
-                    state.note_finding(kill)
+            withdrawals = self._past.withdrawals(workload)
+            unsettled = self._standings.judge(list_recent(kills, self._now), withdrawals)
+            state = _TurnsTaken(unsettled, withdrawals, {self._kind}, self._harsher)
+            for kill in self._list_turns(workload):
+                state.add(kill)
+            self._states[workload] = state
         return self._states[workload]
 
     def place(
@@ -296,13 +261,15 @@ class Turns:
         A newly named path is only noticed with the workload's ``annotations``.
         """
         state = self._state_of(workload)
-        change = state.find_change(revision, self._now, hash_path(annotations.get(CHECK_PATH)))
+        due = list_retests(state.unsettled.findings, revision)
+        change = state.find_change(due, revision, self._now, hash_path(annotations.get(CHECK_PATH)))
         if change is not None:
             retested_at = state.retested_at.get(change)
             if retested_at is None or self._now - retested_at >= _RETEST_GAPS[change]:
                 return change
         # A retest that couldn't be judged hasn't been one, so the next needn't wait for a week.
-        if 0 < state.tries_left < _MAX_UNJUDGED_RETESTS:
+        is_doubted = any((kind, RetestReason.NONE) in due for kind in state.kinds)
+        if is_doubted and 0 < state.unjudged_retests < _MAX_UNJUDGED_RETESTS:
             return RetestReason.NONE
         # The workload itself isn't due, but its freeze may confirm the fix of a stuck client.
         return RetestReason.RELEASE if self._callers.may_skip_queue(workload) else None
@@ -326,9 +293,8 @@ class Turns:
         finding goes first.
         """
         times = [self._group_retests.get(group, 0) for group in _list_groups(workload, chart)]
-        state = self._state_of(workload)
-        finding = state.finding or next(iter(state.findings_by_kind.values()), None)
-        return change, max(times), min(times), finding.at.timestamp() if finding else 0
+        found = (tracked.at.timestamp() for tracked in self._state_of(workload).unsettled.findings)
+        return change, max(times), min(times), max(found, default=0)
 
 
 def _list_groups(workload: str, chart: str | None) -> list[tuple[str, str]]:

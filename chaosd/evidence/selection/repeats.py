@@ -13,8 +13,11 @@ from chaosd.history.kinds import intended_kind
 from chaosd.ledger.failure_kind import Extent, FailureKind
 
 
-def would_repeat(policy: Policy, kind: FailureKind, failure: Failure) -> bool:
-    """Whether a policy may do to a workload's pods what this ``kind`` of kill did."""
+def would_repeat(policy: Policy, failure: Failure) -> bool:
+    """Whether a policy may do to a workload's pods what the kill that failed did."""
+    if failure.is_unclean_exit:
+        return Effect.STOPS_GRACEFULLY in list_effects(policy)
+    kind = failure.kind
     if is_same_action(policy, kind):
         return True
     # What a take comes to depends on the workload, so the policy's own earlier kills tell.
@@ -38,11 +41,6 @@ def is_same_action(policy: Policy, kind: FailureKind) -> bool:
     """Whether a policy aims at this very kind of failure, or begins with it."""
     drains = policy.target is TargetKind.NODE and not skips_drain(policy)
     return kind is intended_kind(policy) or (drains and kind is FailureKind.DRAIN)
-
-
-def evicts(policy: Policy) -> bool:
-    """Whether a policy evicts pods, by itself or in a drain."""
-    return Effect.STOPS_GRACEFULLY in list_effects(policy)
 
 
 def _may_take(policy: Policy, extent: Extent) -> bool:

@@ -8,9 +8,11 @@ from msgspec import Struct
 from chaosd.evidence.assessment import Assessment, assess
 from chaosd.evidence.coverage import name_blind_spots
 from chaosd.evidence.fixes.fix_list import fixes_of, name_problem
-from chaosd.evidence.fleet.progress import Fixed, Progress, Standing
+from chaosd.evidence.fleet.progress import Fixed, Progress
+from chaosd.evidence.fleet.standing import Standing
 from chaosd.evidence.outcome import Outcome
-from chaosd.evidence.stuck_callers import StayState, StuckCallers, summarize_freeze
+from chaosd.evidence.past_freeze import summarize_freeze
+from chaosd.evidence.stuck_callers import StuckCallers
 from chaosd.evidence.timeline.rows import Tone, whole_seconds
 from chaosd.evidence.weakness_table import LOSES_DATA, WEAKNESSES
 from chaosd.evidence.wording.account import Account, tell
@@ -162,7 +164,7 @@ def _list_open_fixes(
 
 def _find_stuck_callers(workload: str, kills: Iterable[Kill]) -> set[str]:
     stuck = StuckCallers(filter(None, map(summarize_freeze, kills)))
-    return {stay.caller for stay in stuck.at_backend(workload, StayState.OPEN)}
+    return {stay.caller for stay in stuck.at_backend(workload, Standing.OPEN)}
 
 
 def _summarize(

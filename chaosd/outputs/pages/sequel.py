@@ -5,7 +5,8 @@ from collections.abc import Mapping
 from msgspec import Struct
 
 from chaosd.evidence.fixes.fix_list import Fix, name_problem
-from chaosd.evidence.fleet.progress import Progress, Standing
+from chaosd.evidence.fleet.progress import Progress
+from chaosd.evidence.fleet.standing import Standing
 from chaosd.ledger.shown import weakness_key
 from chaosd.outputs.pages.recent import describe_fixed
 from chaosd.outputs.pages.story import Story

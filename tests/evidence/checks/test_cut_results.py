@@ -123,7 +123,7 @@ def test_only_a_cut_from_the_same_dependency_clears_a_weakness(dependency, left)
     (judged,) = judge_workloads(Running({WEB: UNKNOWN}), [first, second], NOW).workloads
     assert len(judged.weaknesses) == left
     assert judged.by_action[0].latest.count("the cut from") == 1 + left
-    assert len(open_failures([replace(cut(check=BROKEN), at=first.at), second])) == left
+    assert len(open_failures([replace(cut(check=BROKEN), id="1", at=first.at), second])) == left
 
 
 @pytest.mark.parametrize(("check", "well"), [(BY_PATH, "by 45.0 s"), (BROKEN, "not by 102 s")])

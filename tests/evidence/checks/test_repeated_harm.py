@@ -9,12 +9,14 @@ from msgspec.structs import replace
 from chaosd.config.model import Action
 from chaosd.evidence.assessment import assess
 from chaosd.evidence.completeness import is_complete
-from chaosd.evidence.fleet.progress import Progress, ServiceStatus, Standing
+from chaosd.evidence.fleet.progress import Progress, ServiceStatus
+from chaosd.evidence.fleet.standing import Standing
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.result import KillResult
 from chaosd.evidence.selection.past_kills import PastKills, summarize_kills
 from chaosd.evidence.selection.prerequisites import unearned_reasons
-from chaosd.evidence.selection.queue import RetestReason, Turns
+from chaosd.evidence.selection.queue import Turns
+from chaosd.evidence.selection.standings import RetestReason
 from chaosd.evidence.weakness_table import FAILS
 from chaosd.evidence.wording.conclusion import conclude
 from chaosd.history.records import Kill

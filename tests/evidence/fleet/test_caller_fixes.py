@@ -3,9 +3,10 @@
 from msgspec.structs import replace
 
 from chaosd.evidence.fleet.report import Running, judge_workloads
+from chaosd.evidence.past_freeze import summarize_freeze
 from chaosd.evidence.selection.caller_retests import CallerRetest, CallerRetests
 from chaosd.evidence.selection.past_kills import summarize_kill
-from chaosd.evidence.stuck_callers import StuckCallers, summarize_freeze
+from chaosd.evidence.stuck_callers import StuckCallers
 from chaosd.history.old_records import upgrade_kill
 from chaosd.ledger.callers import Conduct, RealCallers
 from chaosd.ledger.failure_kind import FailureKind
@@ -89,7 +90,7 @@ def test_others_are_not_blamed(kill):
         "nobody called": (froze(1), False),
         "another caller let go": (froze(1, replace(LETS_GO, workload=OTHER)), False),
         "a backend that it never stayed on": (froze(1, LETS_GO, workload=OTHER), False),
-        "it redialed": (froze(1, REDIALS), False),
+        "it redialed": (froze(1, REDIALS), True),
         "it only scraped": (froze(1, replace(LETS_GO, is_judged=False)), False),
         "a restart, and no summary": (froze(1, were_freed=True, why="no report"), False),
         "the same release stayed": (froze(1, SENDS), False),
@@ -124,19 +125,13 @@ def test_forgiving_an_unchanged_caller_allows_only_one_retest(retest):
     assert replace(retests(*STUCK, retest), forgiven=forgiven).is_held_up(FRONTEND)
 
 
-def test_a_redial_leaves_the_retest_to_the_next_release():
-    after = retests(*STUCK, froze(1, REDIALS))
-    assert not after.is_new_release(FRONTEND, REDIALS.release)
-    assert after.is_new_release(FRONTEND, "3")
-
-
 def test_a_release_that_has_redialed_is_not_fixed_by_luck():
     kills = (STUCK[0], froze(2, REDIALS))
     assert not fleet(*kills, froze(1, LETS_GO)).overview.fixed
     assert not fleet(*kills, froze(3, LETS_GO)).overview.fixed
     lucky = froze(1, replace(LETS_GO, release="3"))
     assert not fleet(*kills, lucky).overview.fixed
-    assert retests(*kills, lucky).retest(FRONTEND) is CallerRetest.NEEDS_RELEASE
+    assert retests(*kills, lucky).retest(FRONTEND) is CallerRetest.USED_UP
     assert fleet(*kills, froze(1, replace(LETS_GO, release="3", queued_until=16))).overview.fixed
     left_first = replace(lucky.shown, freeze=FrozenPod(45, 30, left_service=6))
     assert fleet(*kills, replace(lucky, shown=left_first)).overview.fixed
@@ -162,10 +157,22 @@ def test_letting_go_of_a_pod_that_is_still_listed_may_be_luck():
     assert retest(14, protocol=None).overview.fixed
 
 
-def test_only_three_redialing_releases_get_a_retest():
-    redials = [froze(days, replace(REDIALS, release=f"r{days}")) for days in (3, 2, 1)]
-    assert retests(*STUCK, *redials[:2]).retest(FRONTEND) is CallerRetest.NEEDS_RELEASE
-    assert retests(*STUCK, *redials).retest(FRONTEND) is CallerRetest.USED_UP
+def test_a_rollback_of_the_caller_brings_its_stays_back():
+    kills = *STUCK, froze(1, LETS_GO)
+    for release, stuck in (("2", ()), ("1", (API, WEB))):
+        present = {FRONTEND: Revision(release), WEB: OLD, API: OLD}
+        causes = judge_workloads(Running(present), kills, NOW).overview.causes
+        assert tuple(name for cause in causes for name in cause.backends) == stuck
+        callers = CallerRetests(retests(*kills).stuck.in_revisions(present))
+        assert tuple(name for name in (API, WEB) if callers.sparing(name)) == stuck
+    assert not callers.is_retest_due(FRONTEND, Revision("1"))
+
+
+@named_rows("later", {"it stayed": froze(1, SENDS), "a restart": froze(1, were_freed=True)})
+def test_a_rollback_of_the_backend_brings_its_stays_back(later):
+    kills = STUCK[0], replace(later, revision=Revision("4", "bbbb"))
+    assert entry(fleet(*kills), WEB).stuck_callers == (FRONTEND,)
+    assert CallerRetests(retests(*kills).stuck.in_revisions({WEB: OLD})).sparing(WEB, OLD)
 
 
 def test_a_witness_confirms_the_fix_of_a_caller_that_redials():

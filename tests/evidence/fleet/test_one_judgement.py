@@ -227,13 +227,12 @@ SPARED = {
 @named_rows(("story", "is_spared"), {row[0]: row for row in SPARED.items()})
 def test_a_release_earns_one_retest_if_the_fix_may_lie_in_it(story, is_spared):
     kills, revision, _ = play(story)
-    assert open_failures(kills)[WEB, FailureKind.EVICT][0].may_be_fixed_in(revision) != is_spared
+    assert bool(open_failures(kills, revision)) is is_spared
 
 
 def test_a_failure_of_an_unknown_release_earns_no_further_retests():
     (first, *later), revision, _ = play("early early release early release")
-    failures = open_failures([replace(first, revision=Revision()), *later])
-    assert not failures[WEB, FailureKind.EVICT][0].may_be_fixed_in(revision)
+    assert open_failures([replace(first, revision=Revision()), *later], revision)
 
 
 def test_a_version_label_fixes_no_failure_from_before_the_stable_hash():

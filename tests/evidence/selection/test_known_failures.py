@@ -1,33 +1,27 @@
 """Which workloads are known not to survive which kind of failure."""
 
-from datetime import timedelta
 from itertools import permutations
 
 import pytest
-from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.evidence.selection.failure import Failure
-from chaosd.evidence.selection.past_kills import list_standing_failures, summarize_kills
 from chaosd.history.records import Kill
 from chaosd.ledger.shown import Served, ServiceCheck, Shown
-from tests.evidence.every_kill import KILLS
 from tests.evidence.kills import API, DOWN, KEPT, OLD, WEB, checked, kill
 from tests.evidence.sparing import open_failures
 from tests.support.tables import named_rows
 
 
-def test_the_newest_failure_of_each_harm_is_open_in_whatever_order_the_kills_come() -> None:
+def test_each_failure_is_open_in_whatever_order_the_kills_come() -> None:
     kills = checked(14, KEPT), kill(13, None), checked(12, DOWN)
     summary = (
         "did not survive the eviction on 3 December: 198 of 240 test connections to"
         " Service web failed, over 20 s"
     )
-    (stayed_down,) = open_failures(kills[1:2])[WEB, Action.EVICT]
     for order in permutations(kills):
-        assert open_failures(order) == {
-            (WEB, Action.EVICT): [Failure(kills[2].at, OLD, summary, "web"), stayed_down]
-        }
+        newest, stayed_down = open_failures(order)[WEB, Action.EVICT]
+        assert (newest.at, newest.revision, newest.summary) == (kills[2].at, OLD, summary)
+        assert (stayed_down.at, stayed_down.has_recovered) == (kills[1].at, False)
 
 
 @named_rows(
@@ -71,15 +65,3 @@ def test_a_drain_blames_only_the_workloads_whose_own_check_failed(seconds: int |
     failures = open_failures([drain])
     assert failures[WEB, Action.DRAIN][0].revision.setup == DOWN.setup
     assert (API, Action.DRAIN) not in failures
-
-
-def test_passes_that_stand_for_each_other_end_the_same_failures() -> None:
-    """The cache keeps only the newest of them, and the failure may lie in another piece."""
-    kills = [record for intent in KILLS.values() if (record := Kill.of(intent))]
-    failures = [it for it in summarize_kills(kills) if it.failure]
-    later = summarize_kills(replace(it, id="later", at=it.at + timedelta(days=1)) for it in kills)
-    ended_by_test: dict[object, list[bool]] = {}
-    for passed in (it for it in later if it.may_end_sparing):
-        ended = [not list_standing_failures([failed, passed]) for failed in failures]
-        test = passed.workload, passed.tested_kind, passed.dependency, passed.aim, passed.test_hash
-        assert ended_by_test.setdefault(test, ended) == ended

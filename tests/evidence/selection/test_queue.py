@@ -8,13 +8,13 @@ import pytest
 from msgspec.structs import replace
 
 from chaosd.config.model import Action
-from chaosd.evidence.outcome import Outcome
 from chaosd.k8s.charts import chart_of
 from chaosd.k8s.meta import Object, ObjectMeta
-from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.rules import withdraw_failures
+from chaosd.ledger.shown import ServiceCheck
 from chaosd.sandbox.cluster import Cluster
 from chaosd.schedule.times import Every
+from tests.evidence.kills import DOWN
 from tests.evidence.services import DAY, Fleet
 from tests.support import scenarios
 from tests.support.scenes.results import change_setup, show
@@ -219,8 +219,7 @@ def after_a_freeze(*, has_finding=True, after=("evict",)):
     fleet.kill("a/old")
     fleet.now += 20 * DAY
     fleet.kill("a/web")
-    freeze = replace(fleet.kills[-1], id="f", kind=FailureKind.FREEZE, policy="freeze")
-    fleet.kills.append(replace(freeze, has_finding=has_finding))
+    fleet.kill("a/web", is_weak=has_finding, action=Action.FREEZE, policy="freeze")
     return fleet
 
 
@@ -245,8 +244,7 @@ def test_a_lucky_pass_does_not_cost_a_later_fix_its_retest():
     fleet = Fleet(["a/old", "a/web"])
     fleet.kill("a/old")
     fleet.now += 20 * DAY
-    fleet.kill("a/web")
-    fleet.kills[-1] = replace(fleet.kills[-1], outcome=Outcome.FAILED, has_finding=True)
+    fleet.kill("a/web", DOWN)
     fleet.kill("a/web")
     fleet.fix("a/web")
     assert fleet.kill() == "a/web"
@@ -259,8 +257,7 @@ def test_the_first_step_of_a_chain_goes_first_until_it_has_a_clear_result():
     fleet = after_a_freeze(after=("crash",))
     fleet.policies.append(policy("crash", action=Action.CRASH, after=("evict",)))
     fleet.fix("a/web")
-    assert fleet.kill() == "a/web"
-    fleet.kills[-1] = replace(fleet.kills[-1], outcome=Outcome.UNMEASURED)
+    assert fleet.kill(check=ServiceCheck()) == "a/web"
     assert fleet.first() == "a/old"
     fleet.now += 8 * DAY
     assert fleet.first() == "a/web"
@@ -268,8 +265,7 @@ def test_the_first_step_of_a_chain_goes_first_until_it_has_a_clear_result():
 
 def test_a_withdrawn_failure_is_retested_first_and_once():
     fleet = Fleet([f"shop/web-{number}" for number in range(20)])
-    name = fleet.kill()
-    fleet.kills[0] = replace(fleet.kills[0], outcome=Outcome.FAILED, has_finding=True)
+    name = fleet.kill(check=DOWN)
     assert fleet.first() != name
     fleet.ledger = withdraw_failures(fleet.ledger, fleet.kills[0].workload, fleet.now)
     assert fleet.kill() == name

@@ -4,7 +4,7 @@ from datetime import timedelta
 
 from msgspec.structs import replace
 
-from chaosd.evidence.fleet.progress import Standing
+from chaosd.evidence.fleet.standing import Standing
 from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.selection.past_kills import (
     LedgerSummaries,
@@ -13,7 +13,6 @@ from chaosd.evidence.selection.past_kills import (
     unpack_records,
 )
 from chaosd.evidence.selection.standings import Standings
-from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision, Verdict
 from tests.evidence.findings import showed
 from tests.evidence.kills import DOWN, NOW, WEB
@@ -25,8 +24,12 @@ FAILED = replace(showed(0, check=DOWN), id="1", at=NOW - timedelta(hours=2), rev
 PASSED = replace(showed(0), id="2", at=NOW - timedelta(hours=1), revision=SETUP)
 
 
-def judge(standings, kills=(FAILED, PASSED), setup=SETUP, withdrawals=(), kind=FailureKind.EVICT):
-    return standings.judge(kind, [*summarize_kills(kills)], setup, withdrawals)
+def judge(standings, kills=(FAILED, PASSED), withdrawals=()):
+    return standings.judge([*summarize_kills(kills)], withdrawals)
+
+
+def standing_of(unsettled):
+    return min((it.standing_in(SETUP) for it in unsettled.findings), default=Standing.ABSENT)
 
 
 def test_a_judgement_is_kept_until_its_workload_leaves_the_history():
@@ -43,20 +46,18 @@ def test_a_judgement_is_kept_until_its_workload_leaves_the_history():
     {
         "revised": ({"kills": (FAILED, replace(PASSED, shown=FAILED.shown))}, Standing.OPEN),
         "expired": ({"kills": (PASSED,)}, Standing.ABSENT),
-        "new setup": ({"setup": Revision("1", "1", "second")}, Standing.UNCONFIRMED),
         "forgiven": ({"withdrawals": [int(NOW.timestamp())]}, Standing.WITHDRAWN),
-        "other kind": ({"kind": FailureKind.CRASH}, Standing.ABSENT),
     },
 )
 def test_any_change_is_judged_again(change, standing):
     standings = Standings()
-    assert judge(standings).standing is Standing.INTERMITTENT
-    assert judge(standings, **change).standing is standing
+    assert standing_of(judge(standings)) is Standing.INTERMITTENT
+    assert standing_of(judge(standings, **change)) is standing
 
 
 def test_a_kill_dated_by_a_wrong_clock_does_not_expire_a_failure():
     ahead = replace(PASSED, id="3", at=NOW + timedelta(days=365))
-    assert judge(Standings(), (FAILED, PASSED, ahead)).standing is Standing.INTERMITTENT
+    assert standing_of(judge(Standings(), (FAILED, PASSED, ahead))) is Standing.INTERMITTENT
 
 
 def test_an_intent_is_summarized_again_only_if_it_changed_or_left_the_ledger():
