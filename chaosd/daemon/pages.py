@@ -40,6 +40,7 @@ from chaosd.evidence.wording.history_text import describe_answer
 from chaosd.history.answer import Answer, Place, newest_kills
 from chaosd.history.days import Days
 from chaosd.history.records import Kill
+from chaosd.k8s.meta import NODE
 from chaosd.k8s.names import parse_name
 from chaosd.kill.context import Context
 from chaosd.kill.forecast import Forecast
@@ -192,9 +193,10 @@ class Pages:
         parameters = request.query_params
         target = parameters.get("target", "").strip()
         at = parameters.get("at", "").strip()
+        since = parameters.get("since", "").strip()
         fields: dict[str, Any] = {
             "target": target[:MAX_TARGET],
-            "at": at[:_MAX_TIME_LENGTH],
+            "at": (at or (since and f"since {since}"))[:_MAX_TIME_LENGTH],
             "history_lines": [],
             "kills": (),
             "asked": {},
@@ -298,6 +300,8 @@ def _explain(history: Answer, api: Api) -> dict[str, Any]:
 
 def _find_owners(name: str, kill: Kill) -> Iterator[str]:
     """Yield the workloads of a kill that have this name, or lost a pod of this name."""
+    if name == kill.node:
+        yield f"{NODE}/{name}"
     place = Place(name=name)
     pods = {kill.workload: (kill.victim.rpartition("/")[2],), **kill.left, **kill.others}
     for workload in (*kill.workloads, *kill.left, *kill.affected):

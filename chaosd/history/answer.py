@@ -3,7 +3,6 @@
 import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from datetime import datetime, timedelta
 from enum import Enum, auto
 from heapq import nlargest
@@ -13,7 +12,6 @@ from typing import Self, override
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from chaosd import duration
 from chaosd.actions import facts_of
 from chaosd.config.model import ETCD
 from chaosd.history.gaps import EPOCH, RECORDS_LOST, Gap, find_ledger_gap, records_begin, to_minute
@@ -23,11 +21,9 @@ from chaosd.history.store import HistoryStore
 from chaosd.k8s.meta import CONTROL_PLANE, NODE, PARTS, WorkloadKey
 from chaosd.k8s.names import POD, Name, is_kind, parse_name
 from chaosd.ledger.ledger import AHEAD, Ledger
-from chaosd.schedule.typed_time import TypedTime, read_time
+from chaosd.schedule.typed_time import read_span
 from chaosd.text import clipped, several
 
-AROUND = timedelta(minutes=15)
-"""How far before and after a given time the answer reaches."""
 DEFAULT_LIMIT = 20
 """How many kills an answer lists."""
 _TOKEN = re.compile(r"([0-9]{1,11})-(.+)")
@@ -81,6 +77,8 @@ class Place(Struct, frozen=True):
         namespace, _, pod = kill.victim.rpartition("/")
         if self in (Place(namespace), Place(namespace, name=pod)):
             return True
+        if kill.node and self.has(f"{NODE}/{kill.node}"):
+            return True
         return self.has(kill.workload, (pod,)) or any(
             self.has(workload, pods) for workload, pods in kill.others.items()
         )
@@ -99,7 +97,7 @@ class Place(Struct, frozen=True):
 
     def was_watched_in(self, kill: Kill) -> bool:
         """Whether a kill's record would show it, had this place got into trouble meanwhile."""
-        # The kill of something else reaches a node only through the workloads on it.
+        # The kill of something else reaches a node only through the pods on it.
         if self.kind == NODE or (self.kind == ETCD and self.name in kill.etcd):
             return True
         watched = kill.shown.bystanders.namespaces if kill.shown.bystanders else ()
@@ -155,34 +153,18 @@ class Question(Struct, frozen=True):
     def read(cls, target: str, at: str, since: str, now: datetime, zone: str) -> Question:
         """Parse a question as a user types it; raises ValueError with a hint.
 
-        ``at`` is a time or a whole day. ``since`` is one too, or a duration such as ``24h`` that
-        ends now. With neither, the question is about all time.
+        ``at`` and ``since`` are read alike, except that a bare time in ``since`` is a start. With
+        neither, the question is about all time.
         """
         place = Place.parse(target)
         if at and since:
             raise ValueError("at and since are both given: write one of them")
-        if since:
-            with suppress(ValueError):
-                return cls(place, now - duration.parse(since), now)
-            return cls(place, _read_past("since", since, now, zone).first, now)
-        if not at:
+        if not (text := at or since):
             return cls(place, EPOCH, now)
-        first, last, is_day = _read_past("at", at, now, zone)
-        margin = timedelta() if is_day else AROUND
-        return cls(place, first - margin, min(last + margin, now))
-
-
-def _read_past(parameter: str, text: str, now: datetime, zone: str) -> TypedTime:
-    """Read a time that has begun. Raises ValueError with a hint."""
-    given = f"{parameter} {clipped(text)!r}"
-    try:
-        then = read_time(text, now, zone, prefers_past=True)
-    except ValueError as error:
-        or_duration = ", or a duration like 24h" if parameter == "since" else ""
-        raise ValueError(f"{given} {error}{or_duration}") from None
-    if then.first > now:
-        raise ValueError(f"{given} is {to_minute(then.first, zone)}, which is in the future")
-    return then
+        try:
+            return cls(place, *read_span(text, now, zone, is_start=bool(since)))
+        except ValueError as error:
+            raise ValueError(f"{'at' if at else 'since'} {clipped(text)!r} {error}") from None
 
 
 class Answer(Struct, frozen=True, rename="camel"):
@@ -407,6 +389,7 @@ class _Blind(Enum):
 
     OPEN = "the kill of {workload} at {at} is not over, and may be affecting {place}"
     UNNAMED = "pods that are not on record may have gone down with {workload} at {at}"
+    UNPLACED = "it isn't on record which nodes ran the pods of {workload} that were hit at {at}"
     UNWATCHED = (
         "side effects can't be ruled out: chaosd may not have watched {place} during the kill of"
         " {workload} at {at}"
@@ -420,6 +403,8 @@ def _find_blindness(place: Place, kill: Kill) -> _Blind | None:
     has_hurt_unnamed = kill.shown.bystanders is not None and kill.shown.bystanders.more > 0
     if has_hurt_unnamed or place.may_have_unnamed_pods_in(kill):
         return _Blind.UNNAMED
+    if place.kind == NODE and not kill.names_all_nodes:
+        return _Blind.UNPLACED
     return None if place.was_watched_in(kill) else _Blind.UNWATCHED
 
 

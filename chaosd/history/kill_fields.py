@@ -71,6 +71,8 @@ class KillFields(Struct, frozen=True, rename="camel", omit_defaults=True):
     """What became of a node's pods. None for other victims, or if that is unknown."""
     other_alert: OtherAlert | None = None
     """None unless an alert of another namespace fired. Up to 0.6.0, that was a failed probe."""
+    node: str | None = None
+    """Where the victim ran. None for a node, or if that is unknown, as up to 0.6.0."""
 
     @property
     def left(self) -> dict[str, tuple[str, ...]]:

@@ -20,7 +20,7 @@ from chaosd.history.old_records.sizes import bounded
 from chaosd.history.shorten import ever_shorter
 from chaosd.history.times import Times
 from chaosd.k8s.data import keeps_data
-from chaosd.k8s.meta import WorkloadKey, is_workload_key
+from chaosd.k8s.meta import NODE, WorkloadKey, is_workload_key
 from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Intent, Result, Step, StepAction, StepState, Verdict
 from chaosd.ledger.node_pods import Fate
@@ -86,6 +86,14 @@ class Kill(KillFields, frozen=True):
     def is_node_gone(self) -> bool:
         """Whether somebody else has removed its node."""
         return self.node_pods is not None and self.node_pods.is_node_gone
+
+    @property
+    def names_all_nodes(self) -> bool:
+        """Whether the record has the node of each pod that was hit. It keeps only the victim's."""
+        if WorkloadKey.parse(self.workload).kind == NODE:
+            return True
+        pods = {pod for names in (*self.others.values(), *self.maybe.values()) for pod in names}
+        return self.node is not None and pods <= {self.victim.rpartition("/")[2]}
 
     def fate_of(self, workload: str) -> Fate:
         """Return what is known of a workload's pods on the kill's node, which may be nothing."""
@@ -170,6 +178,7 @@ class Kill(KillFields, frozen=True):
             outages=_outages_caused(intent, taken),
             node_pods=intent.node_pods and intent.node_pods.without_notes(),
             other_alert=intent.other_alert,
+            node=None if is_node else intent.victim.node or None,
         )
 
 

@@ -76,10 +76,10 @@ def test_a_clear_no_names_the_nearest_kill() -> None:
         ("shop/Deployment/cart", True),
         ("shop/cart-7", True),
         ("shop/cart-8", False),
-        ("node/n1", False),
+        ("node/n1", None),
     ],
 )
-def test_a_kill_is_found_by_each_pod_that_it_took(place: str, hit: bool) -> None:
+def test_a_kill_is_found_by_each_pod_that_it_took(place: str, hit: bool | None) -> None:
     """Its namespace, workload and pod, and the pods that a drain took beside these."""
     others = {"shop/Deployment/cart": ("cart-7",)}
     assert asked(place, kill("14:00", others=others)).by_chaosd is hit
@@ -328,3 +328,19 @@ def test_a_kill_that_took_a_service_down_is_not_just_recovered() -> None:
         " The limit is 1 s. It was Ready again in 60 s"
     )
     assert in_history(kill("14:00")).startswith(f"NOT MEASURED {TITLE} ")
+
+
+def test_a_node_that_ran_the_victim_was_touched() -> None:
+    crash = kill("14:00", node="n1")
+    (line,) = describe_answer(asked("node/n1", crash), NOW, "UTC")
+    assert line == "chaosd hit Node/n1 or a pod on it 1 time between 13:50 and 14:20 UTC"
+    assert asked("node/n2", crash).by_chaosd is False
+    assert asked("node/n2", kill("14:00", "Node/n1", "n1")).by_chaosd is False
+
+
+@pytest.mark.parametrize(
+    "fields", [{}, {"node": "n1", "others": {"shop/Deployment/web": ("web-1", "web-2")}}]
+)
+def test_no_node_is_ruled_out_unless_that_of_each_pod_is_on_record(fields: dict[str, Any]) -> None:
+    (doubt,) = asked("node/n2", kill("14:00", **fields)).unsure
+    assert doubt.startswith("it isn't on record which nodes ran the pods of shop/Deployment/web")

@@ -11,7 +11,8 @@ from hypothesis import strategies as st
 
 from chaosd.history.gaps import to_minute
 from chaosd.outputs.pages.page import away, clock, stamp
-from chaosd.schedule.typed_time import read_time
+from chaosd.schedule.typed_time import read_span, read_time
+from chaosd.text import local
 
 NOW = datetime(2027, 1, 8, 4, 0, tzinfo=UTC)
 """Friday, but still Thursday at 20:00 in ``ZONE``."""
@@ -150,3 +151,56 @@ def test_the_library_is_loaded_only_for_what_is_not_iso_8601() -> None:
         "sys.exit('dateparser' in sys.modules)"
     )
     subprocess.run([sys.executable, "-c", program], check=True)
+
+
+@pytest.mark.parametrize(
+    "zone",
+    [
+        *("US/Eastern", "Japan", "CET", "EST5EDT", "Etc/GMT+5", "GB-Eire", "Africa/Algiers"),
+        *("America/Port-au-Prince", "America/Sao_Paulo", "Asia/Manila", "Asia/Kathmandu"),
+        *("Asia/Singapore", "Pacific/Guam", "Asia/Shanghai"),
+    ],
+)
+@pytest.mark.parametrize("days", [3, 180])
+def test_the_name_and_the_abbreviation_of_any_zone_are_read(zone: str, days: int) -> None:
+    at = NOW - timedelta(days=days)
+    there = at.astimezone(ZoneInfo(zone))
+    for text in (local(at, zone), to_minute(at, zone), f"{there:%a %b %e %T %Z %Y}"):
+        assert read(text, zone) == f"{at:%F %R}", text
+    assert read(local(at, zone), "UTC") == f"{at:%F %R}"
+    assert read(f"{there:%R %Z}", zone, at) == f"{at:%F %R}"
+
+
+@pytest.mark.parametrize(
+    ("text", "hours"),
+    [
+        *((text, 24) for text in ("24h", "1 day", "last 24 hours", "in the past day", "now-24h")),
+        *((text, 1) for text in ("1h", "last hour", "Last 60m", "since 1h", "since 1 hour ago")),
+        *((text, 16) for text in ("since 04:00", "after 4am", "From 4 AM", "since 12:00 UTC")),
+        ("since yesterday", 44),
+    ],
+)
+@pytest.mark.parametrize("is_start", [False, True])
+def test_a_duration_or_a_start_reaches_until_now(text: str, hours: int, is_start: bool) -> None:
+    assert read_span(text, NOW, ZONE, is_start=is_start) == (NOW - timedelta(hours=hours), NOW)
+
+
+@pytest.mark.parametrize(
+    "text", ["before 4am", "until 04:00", "4am or after", "an hour", "1 month", "30m1h", "0s"]
+)
+def test_a_span_that_is_not_understood_is_not_taken_for_a_moment(text: str) -> None:
+    with pytest.raises(ValueError, match="or a duration like 24h"):
+        read_span(text, NOW, ZONE, is_start=False)
+
+
+@pytest.mark.parametrize(
+    ("text", "now"),
+    [
+        *((text, NOW) for text in ("20:01", "8:30pm", "since 20:01", "Thursday 20:01", "in 5m")),
+        ("04:01 UTC", NOW),
+        ("00:01", NOW + timedelta(hours=3, minutes=59)),
+    ],
+)
+def test_a_time_that_comes_soon_is_not_taken_for_an_earlier_day(text: str, now: datetime) -> None:
+    with pytest.raises(ValueError, match="which is in the future"):
+        read_span(text, now, ZONE, is_start=False)

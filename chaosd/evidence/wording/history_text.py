@@ -15,7 +15,7 @@ from zoneinfo import ZoneInfo
 
 from chaosd.history.answer import Answer
 from chaosd.history.records import Kill
-from chaosd.k8s.meta import WorkloadKey
+from chaosd.k8s.meta import NODE, WorkloadKey
 from chaosd.k8s.names import find_kind
 from chaosd.text import several
 
@@ -67,6 +67,8 @@ def describe_answer(answer: Answer, now: datetime, zone: str, go_on: str = "") -
 def _describe_hits(answer: Answer, span: str) -> str:
     """Count the kills that hit the target, those that may have, and those that may have hurt it."""
     target = answer.target or "something"
+    if any(target in (kill.node, f"{NODE}/{kill.node}") for kill in answer.kills if kill.node):
+        target += " or a pod on it"
     certain = answer.count - answer.unclear
     # `unclear` includes the kills of something else during which the target had trouble.
     doubted = answer.unclear - answer.affected
