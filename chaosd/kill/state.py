@@ -13,6 +13,7 @@ from typing import Protocol
 
 from msgspec import Struct
 
+from chaosd.calls import CallFailed
 from chaosd.findings import Risks
 from chaosd.interfaces import Loaded
 from chaosd.k8s.drain_mark import DrainMark
@@ -20,6 +21,7 @@ from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.measurement_plan import MeasurementPlan
 from chaosd.ledger.api_reads import ApiReads
 from chaosd.ledger.ledger import EtcdCost, Intent, Leader, Victim
+from chaosd.ledger.store import LedgerNewer
 from chaosd.reasons import Reason, Reasons
 from chaosd.schedule.times import Rate
 from chaosd.victims.etcd.backups import BackupStates
@@ -218,6 +220,12 @@ class ObserverState:
     """The cause of the newest ``ledger_error``, whose words can vary from read to read."""
     halts_seen: Mapping[tuple[str, str], datetime] = field(default_factory=dict)
     """When this process first saw each halt that has no time of its own, by source and text."""
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether this process can't read the ledger, although another one may be able to."""
+        own_errors = (None, CallFailed, LedgerNewer)  # None: it hasn't tried yet
+        return bool(self.ledger_error) and self.ledger_error_type in own_errors
 
 
 @dataclass(slots=True)

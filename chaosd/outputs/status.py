@@ -401,11 +401,12 @@ class NoVictim(Struct, frozen=True):
 class PolicyNow(Struct, frozen=True, rename="camel"):
     """The current state of a policy.
 
-    ``against`` lists all reasons why it may not kill now. If there are none, it may, and
-    ``unknown`` says what the answering process could not check. ``candidates`` counts the newest
-    survey, made at ``surveyed_at``, by reason code (``eligible`` for none). ``kill_interval`` is
-    the expected open window time between two kills, in seconds; only the leader knows it.
-    ``silent`` has its misses, if it was meant to kill and hasn't for so long that an alert is due.
+    ``against`` lists all reasons why it may not kill now. ``unknown`` says what the answering
+    process could not check, or why those reasons may not hold for the leader. ``candidates`` counts
+    the newest survey, made at ``surveyed_at``, by reason code (``eligible`` for none).
+    ``kill_interval`` is the expected open window time between two kills, in seconds; only the
+    leader knows it. ``silent`` has its misses, if it was meant to kill and hasn't for so long that
+    an alert is due.
     """
 
     name: str
@@ -543,7 +544,7 @@ class Stuck(Struct, frozen=True, rename="camel"):
 class Status(Struct, frozen=True, rename="camel"):
     """The state of chaosd at a glance, problems first.
 
-    ``can_kill`` says whether a policy could kill now (None: no configuration is known). ``because``
+    ``can_kill`` says whether a policy could kill now (None: this process can't tell). ``because``
     lists the ``obstacles`` as strings: first those of all policies, then ``policy: reason``.
     ``why_not`` is the code of the first one: a :class:`chaosd.reasons.Code` or a :class:`WhyNot`.
 
@@ -603,6 +604,7 @@ class StatusInputs(Struct, frozen=True):
     last seen. ``halts_seen`` says when each halt without a start time was first seen, keyed by
     source and text. ``strays`` are chaosd taints that the ledger does not know. In a standby,
     ``other_configuration`` says that the leader has a different configuration.
+    ``is_cut_off`` says that the ledger's problem may be this process's alone.
     """
 
     holder: str = ""
@@ -615,6 +617,7 @@ class StatusInputs(Struct, frozen=True):
     halts_seen: Mapping[tuple[str, str], datetime] = {}
     strays: tuple[StrayTaint, ...] = ()
     other_configuration: str = ""
+    is_cut_off: bool = False
     ledger_bytes: int = 0
     risks: Mapping[str, int] = {}
 
@@ -641,6 +644,7 @@ def current_status(context: Context) -> Status:
             halts_seen=context.observer.halts_seen,
             strays=context.preflight.strays,
             other_configuration=context.leader.other_configuration,
+            is_cut_off=context.observer.is_cut_off and not context.leading,
             ledger_bytes=len(last.document.text.encode()) if last else 0,
             risks=context.night.risks.counts if context.leading else {},
         ),
@@ -668,6 +672,9 @@ def status(
     halts = tuple(_halts(configuration, conditions, known, zone))
     policies = _policies(configuration, conditions, known, general) if configuration else None
     can_kill, why_not, obstacles = _can_kill(policies, conditions, general, halts)
+    if doubt := _doubt_about_leader(known, halts):
+        can_kill = None
+        policies = tuple(replace(policy, unknown=doubt) for policy in policies or ())
     open_intents = tuple(KillView.of(intent, conditions.now) for intent in intents)
     current = Status(
         unrecovered=tuple(kill for kill in open_intents if kill.state is State.UNRECOVERED),
@@ -696,6 +703,16 @@ def status(
         restore_drill=known.restore_drill,
     )
     return _with_harm(current, ledger, intents)
+
+
+def _doubt_about_leader(known: StatusInputs, halts: Iterable[HaltNow]) -> str | None:
+    """Say why a leader may be killing, whatever stops this process; None if it knows."""
+    if known.is_cut_off:
+        return "this process can't read the ledger, and another one may be killing"
+    # Only a halt in the ledger stops a leader with any configuration.
+    if known.other_configuration and all(halt.source == "configuration" for halt in halts):
+        return "the leader has a different configuration"
+    return None
 
 
 def _with_harm(current: Status, ledger: Ledger, intents: Iterable[Intent]) -> Status:

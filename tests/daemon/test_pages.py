@@ -237,7 +237,7 @@ def test_before_it_has_started(tmp_path: Path) -> None:
     with served(tmp_path, started=False) as result:
         page = look(result, "/")
         assert page.wrong == []
-        assert "Nothing can be killed now" in page.words
+        assert "Unknown whether anything can be killed now" in page.words
         assert "the ledger has not been read yet" in page.words
         for path in PAGES:
             assert look(result, path).wrong == []

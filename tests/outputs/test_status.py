@@ -265,8 +265,9 @@ def test_a_standby_with_another_configuration_does_not_report_the_leaders_state(
     """What its own policies could do says nothing about the leader's."""
     known = StatusInputs(holder="chaosd-1.bbbb", other_configuration="chaosd-0.aaaa has another")
     result = seen(known=known, leading=False)
-    assert result.can_kill is False
+    assert result.can_kill is None
     assert result.because == ("notLeading: chaosd-0.aaaa has another",)
+    assert seen(ledger(halt=HALT), known=known, leading=False).can_kill is False
 
 
 def test_in_memory_state_wins_over_the_ledger() -> None:
