@@ -424,3 +424,8 @@ class Pod(Object, frozen=True):
             if entry.name == container and entry.state.running is not None:
                 return entry.container_id
         return ""
+
+
+def is_helper(pod: Object) -> bool:
+    """Whether a pod looks like one of chaosd's helpers. Anyone can copy the label."""
+    return HELPER_LABEL in pod.labels and pod.owner is None

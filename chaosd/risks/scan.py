@@ -5,8 +5,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
+from heapq import heappop_max, heappush_max
 from http import HTTPStatus
 from itertools import chain
+from operator import itemgetter
 from typing import Any
 
 from msgspec import Raw, ValidationError, structs
@@ -20,7 +22,7 @@ from chaosd.calls import Answered, Forbidden, NotFound
 from chaosd.findings import Coverage, Finding
 from chaosd.k8s.meta import Object, WorkloadKey
 from chaosd.k8s.nodes import Node
-from chaosd.k8s.pods import Phase, Pod
+from chaosd.k8s.pods import Phase, Pod, is_helper
 from chaosd.risks import objects
 from chaosd.risks.census import Census
 from chaosd.risks.certificates import judge_certificates, judge_server
@@ -119,21 +121,27 @@ def _coverage(cluster: Cluster, workloads: int, skipped_kinds: Mapping[str, int]
 def count_findings(
     findings: Iterable[Finding], most: float = MAX_FINDINGS_PER_RULE
 ) -> tuple[Mapping[str, int], list[Finding], Mapping[str, list[str]]]:
-    """Count the findings by rule, and keep the first ``most`` of each.
+    """Count the findings by rule, and keep ``most`` of each.
 
+    The owners take turns, so that one whose namespace comes first doesn't use up all the room.
     Returns the counts, the kept findings (worst first), and by rule the objects of the rest.
     """
     counts = Counter(dict.fromkeys(RULES, 0))
-    kept = []
+    turns = Counter[tuple[str, str]]()
+    kept = dict[str, list[tuple[int, int, Finding]]]()
     more = dict[str, list[str]]()
     names: dict[str, str] = {}  # the daemon keeps them all day, so the rules share one copy
-    for finding in findings:
-        counts[finding.rule] += 1
-        if counts[finding.rule] <= most:
-            kept.append(finding)
-        else:
-            more.setdefault(finding.rule, []).append(names.setdefault(finding.about, finding.about))
-    return dict(counts), worst_first(kept), more
+    for number, finding in enumerate(findings):
+        rule = finding.rule
+        counts[rule] += 1
+        turns[rule, finding.owner] += 1
+        heappush_max(kept.setdefault(rule, []), (turns[rule, finding.owner], number, finding))
+        if counts[rule] > most:
+            about = heappop_max(kept[rule])[-1].about
+            more.setdefault(rule, []).append(names.setdefault(about, about))
+    in_order = sorted(chain.from_iterable(kept.values()), key=itemgetter(1))
+    worst = worst_first(finding for _, _, finding in in_order)
+    return dict(counts), worst, {rule: sorted(objects) for rule, objects in more.items()}
 
 
 def format_remedy(
@@ -353,6 +361,8 @@ class Reader:
         """Yield the pods, and add the kinds of the running ones' workloads to ``in_use``."""
         compactor = Compactor(self.cluster.owner_keys)
         for pod in self.unique_items(resources.PODS, objects.ListedPod):
+            if is_helper(pod):
+                continue
             if not pod.deleting and pod.status.phase not in (Phase.SUCCEEDED, Phase.FAILED):
                 in_use.add((workload_of(pod).kind, pod.namespace))
             yield compactor.pod(pod)

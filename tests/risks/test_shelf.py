@@ -3,13 +3,19 @@
 import random
 from typing import Any
 
+import pytest
+
+from chaosd.findings import Finding
 from chaosd.k8s.meta import LONG_AGO, Object, ObjectMeta
+from chaosd.k8s.pods import HELPER_LABEL
 from chaosd.risks.blockers.survey import lasting_blockers
-from chaosd.risks.scan import MAX_FINDINGS_PER_RULE
+from chaosd.risks.scan import MAX_FINDINGS_PER_RULE, count_findings
 from chaosd.risks.shelf import Shelf, without_repeats
+from chaosd.risks.zone_scan import EACH, scan_zones
 from tests.risks.sandboxed import lab_with
 from tests.risks.scans import TOO_TIGHT, scan
 from tests.risks.shop import Json, shop
+from tests.support import scenarios
 
 
 def named(namespace: str, name: str) -> Object:
@@ -62,3 +68,27 @@ def test_the_first_blockers_of_all_namespaces_are_kept_with_their_own_fixes() ->
     blockers = lasting_blockers(lab.api, None, None)
     assert [blocker.owner for blocker in blockers] == namespaces[:-1]
     assert [blocker.change[0]["metadata"]["namespace"] for blocker in blockers] == namespaces[:-1]
+
+
+def test_one_owner_does_not_use_up_the_findings_that_are_kept() -> None:
+    def found(owner: str, name: str) -> Finding:
+        about = f"{owner}/Deployment/{name}"
+        return Finding(rule="no-budget", about=about, owner=owner, owner_from="", what="", why="")
+
+    findings = [found("a", "1"), found("a", "2"), found("a", "3"), found("z", "1")]
+    counts, kept, more = count_findings(findings, 3)
+    assert kept == [*findings[:2], findings[3]]
+    assert (counts["no-budget"], more) == (4, {"no-budget": ["a/Deployment/3"]})
+
+
+@pytest.mark.parametrize("labels", [{HELPER_LABEL: "freeze"}, {}], ids=["helper", "other"])
+def test_a_helper_pod_is_no_risk(labels: dict[str, str]) -> None:
+    lab = lab_with([])
+    scenarios.namespace(lab.cluster, "helpers")
+    scenarios.pod(lab.cluster, "helpers", "bare")
+    scenarios.settle(lab.cluster)
+    with lab.cluster.edit("pods", "helpers", "bare") as pod:
+        pod["metadata"]["labels"] = labels
+    zones = scan_zones(lab.api, EACH).zones
+    assert any(zone.findings for zone in zones) is (not labels)
+    assert bool(scan(lab)[1].skipped_kinds) is (not labels)

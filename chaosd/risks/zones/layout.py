@@ -13,6 +13,7 @@ from msgspec import Struct, structs
 
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.needs import HOST_PORT
+from chaosd.k8s.pods import is_helper
 from chaosd.k8s.scheduling import NodeSet
 from chaosd.k8s.selector import Selector
 from chaosd.risks.cluster import Cluster, workload_of
@@ -153,8 +154,11 @@ class Layout:
         )
 
     def add_pod(self, pod: Pod) -> None:
-        """Add a pod. One that is terminating is about to free its resources, and is left out."""
-        if pod.finished or pod.deleting:
+        """Add a pod. One that is terminating is about to free its resources, and is left out.
+
+        So is chaosd's own helper, which ends with its kill.
+        """
+        if pod.finished or pod.deleting or is_helper(pod):
             return
         node = self.nodes.numbers.get(pod.node)
         if node is None:
