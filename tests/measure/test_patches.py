@@ -14,8 +14,10 @@ from chaosd.evidence.fixes.patches import (
 )
 from chaosd.history.old_records import upgrade_shown
 from chaosd.ledger.shown import Shown, Weakness
-from chaosd.measure.service.containers import Patchable
+from chaosd.measure.freeze.readiness import suggest_probe
+from chaosd.measure.service.containers import Container, Patchable
 from chaosd.measure.service.service_choice import Serving
+from chaosd.measure.service.traffic_choice import Request
 from chaosd.measure.shutdown.sleep_fix import suggest_pod_sleep
 from chaosd.sandbox.writes import STRATEGIC_PATCH, apply_patch
 from tests.evidence.findings import fleet_of, of_chart
@@ -120,3 +122,11 @@ def test_an_old_fix_says_what_it_costs(old):
 def test_a_rollout_is_not_to_be_patched_with_kubectl():
     weakness = with_custom_resource_note(Weakness("", "", sleep_for("app")), "shop/Rollout/web")
     assert "# Edit the pod template by hand" in weakness.remedy
+
+
+@pytest.mark.parametrize("is_page", [True, False])
+def test_a_probe_of_the_owners_page_says_that_it_costs_the_pass(is_page: bool) -> None:
+    request = Request("/orders", "web", strict=is_page)
+    patch = suggest_probe(Container("main"), 8080, request, 35, is_blind=True)
+    assert "path: /orders" in patch
+    assert ("chaosd.io/check-path" in patch) is is_page

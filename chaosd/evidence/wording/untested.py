@@ -78,6 +78,8 @@ def describe_untested(assessment: Assessment, workload: str) -> Iterator[str]:
             yield f"{name_worst_first(without_pass)} got no pass either."
         users = "users" if worst.workload == workload else f"the users of {worst.workload}"
         how = f": {worst.command}" if worst.command else _PAGE_STEPS[worst.step]
+        if worst.step == Step.OTHER_PATH.text():
+            yield f"A Kubernetes probe requests the path in {CHECK_PATH}, so it is a health check."
         yield f"To test what {users} get, name a page that they request{how}"
         return
     whose = "" if worst.workload == workload else f" for {worst.workload}"

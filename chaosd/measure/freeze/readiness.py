@@ -13,7 +13,12 @@ from chaosd.k8s.owner_values import is_path
 from chaosd.k8s.patches import Settings
 from chaosd.k8s.probe_timing import ProbeTiming
 from chaosd.measure.service.containers import Container, ContainerProbe
-from chaosd.measure.service.new_probe import NEW_PROBE_TIMEOUT_SECONDS, PEERS_FIRST, repeat_request
+from chaosd.measure.service.new_probe import (
+    NEW_PROBE_TIMEOUT_SECONDS,
+    PEERS_FIRST,
+    repeat_request,
+    warn_of_page,
+)
 from chaosd.measure.service.traffic_choice import Request
 
 _TIMINGS = ((5, 3), (3, 3), (2, 3), (2, 2), (1, 2))
@@ -72,15 +77,15 @@ def suggest_probe(
     # Borrow what is known to pass: the liveness probe, or else chaosd's own test request.
     liveness = container.liveness_probe
     if liveness and (handler := _copy_handler(liveness)):
-        timeout = liveness.timeout_seconds
+        timeout, note = liveness.timeout_seconds, None
     elif request:
         handler = repeat_request(request, port, container)
-        timeout = NEW_PROBE_TIMEOUT_SECONDS
+        timeout, note = NEW_PROBE_TIMEOUT_SECONDS, warn_of_page(request)
     else:
         return _NEEDS_AN_ANSWER.format(name=container.name)
     # A probe has one handler, and a patch removes the old one only when it is set to null.
     settings = {**handler, "tcpSocket": None} if current else handler
-    return _write_probe_patch(container, settings, timeout, tolerance)
+    return with_note(_write_probe_patch(container, settings, timeout, tolerance), note)
 
 
 def _copy_handler(probe: ContainerProbe) -> Settings | None:

@@ -1,5 +1,6 @@
 """What a suggested probe may assume. One that never passes keeps every new pod unready. Pure."""
 
+from chaosd.k8s.owner_keys import CHECK_PATH
 from chaosd.k8s.patches import Settings
 from chaosd.measure.service.containers import Container, ProbeHeaders, ServingPod
 from chaosd.measure.service.traffic_choice import Request
@@ -25,6 +26,16 @@ def repeat_request(request: Request, port: int, container: Container) -> Setting
     if not headers.host and all(probe.http_headers for probe in container.http_probes_at({port})):
         headers = ProbeHeaders(request.host, headers.proto)
     return {"httpGet": {**get, **headers.as_settings()}}
+
+
+def warn_of_page(request: Request | None) -> str | None:
+    """Say what it costs if a new probe repeats the request for the owner's page; else None."""
+    if request is None or not request.strict:  # only that page must answer without an error
+        return None
+    return (
+        f"This makes the page in {CHECK_PATH} a health check, which can't give a pass. So probe a"
+        " health endpoint instead, or name another page in that annotation."
+    )
 
 
 def may_wait_for_peers(pod: ServingPod) -> bool:

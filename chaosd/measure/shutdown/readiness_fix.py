@@ -13,6 +13,7 @@ from chaosd.measure.service.new_probe import (
     PEERS_FIRST,
     may_wait_for_peers,
     repeat_request,
+    warn_of_page,
 )
 from chaosd.measure.service.service_choice import Serving
 from chaosd.measure.service.traffic_choice import Request
@@ -77,4 +78,5 @@ def _choose_handler(
             return {"httpGet": get}, None
     handler = repeat_request(request, serving.port, application)
     front = serving.shape.front  # a proxy container that has the port in the application's place
-    return handler, front and f"Container {front} must pass the kubelet's request on."
+    of_front = front and f"Container {front} must pass the kubelet's request on."
+    return handler, " ".join(filter(None, (of_front, warn_of_page(request)))) or None
