@@ -202,7 +202,7 @@ def test_a_stranger_that_lets_go_is_asked_to_opt_in():
 
 
 def test_a_wait_in_the_accept_queue_is_named_and_is_no_pass():
-    assert list_unchecked(freeze(LETS_GO | {"queuedUntil": 32})) == ["real calls"]
+    assert list_unchecked(freeze(LETS_GO | {"queuedUntil": 32})) == ["errors in gRPC calls"]
     kill = freeze(LETS_GO | {"queuedUntil": 40}, at("10.0.0.2", STALLS | {"closed": 14}))
     assert claim(kill) == "recovered"
     assert [spot.code for spot in assess(kill).blind_spots] == ["openChannels", "requests"]
@@ -229,7 +229,7 @@ def test_an_old_pass_of_grpc_is_only_a_recovery():
 
 
 def test_only_a_caller_that_let_go_clears_the_blind_spot():
-    assert list_unchecked(freeze(LETS_GO)) == ["real calls"]
+    assert list_unchecked(freeze(LETS_GO)) == ["errors in gRPC calls"]
     assert [spot.code for spot in assess(freeze()).blind_spots] == ["openChannels", "requests"]
 
 

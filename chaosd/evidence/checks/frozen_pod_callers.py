@@ -196,7 +196,8 @@ class CallersCheck(AdditionalCheck):
         ]
         # A real caller failed the freeze, so the result rests on the sockets.
         if effect is Effect.FAILS:
-            left = tuple(spot for spot in spots if spot.code is not BlindSpotKind.CALLERS)
+            seen = (BlindSpotKind.CALLERS, BlindSpotKind.REQUESTS)
+            left = tuple(spot for spot in spots if spot.code not in seen)
             return Coverage(Basis.SOCKETS, blind_spots=left)
         if effect is not Effect.PASSES and (spot := self._find_blind_spot()):
             spots.insert(0, spot)

@@ -215,7 +215,7 @@ class ServingCheck(Check):
             yield self._build_spot(BlindSpotKind.REQUESTS, "responses", step)
         # At a gRPC port, chaosd can only send health calls.
         elif basis is Basis.PROBE_PATH and result.grpc:
-            yield self._build_spot(BlindSpotKind.REQUESTS, "real calls", Step.ADD_WITNESS)
+            yield self._build_spot(BlindSpotKind.REQUESTS, "errors in gRPC calls", Step.ADD_WITNESS)
         elif basis is Basis.PROBE_PATH:
             # The owner may have named a path already, but one that a probe requests too.
             has_path = result.is_health_check or result.cause is CheckCause.READINESS_PATH
