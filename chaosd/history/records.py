@@ -88,6 +88,13 @@ class Kill(KillFields, frozen=True):
         return self.node_pods is not None and self.node_pods.is_node_gone
 
     @property
+    def is_held(self) -> bool:
+        """Whether its drain is complete, and chaosd keeps the node out of service on purpose."""
+        times = self.times
+        is_tainted = times is not None and times.held is not None and times.undone is None
+        return is_tainted and not (self.verdict or self.ended)
+
+    @property
     def names_all_nodes(self) -> bool:
         """Whether the record has the node of each pod that was hit. It keeps only the victim's."""
         if WorkloadKey.parse(self.workload).kind == NODE:

@@ -5,7 +5,7 @@ from datetime import datetime
 from msgspec import Struct
 
 from chaosd.actions import facts_of_step
-from chaosd.config.model import TargetKind
+from chaosd.config.model import Action, TargetKind
 from chaosd.ledger.ledger import Intent, Result, StepAction, StepState
 
 
@@ -24,6 +24,8 @@ class Times(Struct, frozen=True, omit_defaults=True):
     """By when a workload that had missed its deadline was healthy again."""
     told: float | None = None
     """When chaosd began to reboot or terminate a node. It learns of the effect only at ``hit``."""
+    held: float | None = None
+    """When a drain was complete, and its hold began."""
 
     @classmethod
     def of(cls, intent: Intent) -> Times:
@@ -48,6 +50,7 @@ class Times(Struct, frozen=True, omit_defaults=True):
             and step.state in (StepState.RESERVED, StepState.KILLED)
         ]
         undone = intent.undo.done_at if intent.undo else None
+        is_drained = intent.action is Action.DRAIN and intent.result is Result.KILLED
         return cls(
             deadline=intent.deadline,
             hit=since(_hit_at(intent)),
@@ -55,6 +58,7 @@ class Times(Struct, frozen=True, omit_defaults=True):
             undone=since(intent.fault.thawed_at if intent.fault else undone),
             healed=since(intent.healed_at),
             told=since(sent_times[-1]) if sent_times else None,
+            held=since(intent.settled_at) if is_drained and intent.hold else None,
         )
 
 

@@ -30,6 +30,11 @@ class WorkloadFate(Struct, frozen=True):
     tone: Tone
     back: str
 
+    @property
+    def is_tested(self) -> bool:
+        """False for a DaemonSet or a static pod, of which chaosd has no more to show."""
+        return self.word != _NOT_TESTED
+
 
 def list_workload_fates(
     kill: Kill, assessment: Assessment, *, is_measuring: bool

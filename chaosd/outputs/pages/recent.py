@@ -236,7 +236,11 @@ def describe_return(kill: Kill, workload: str) -> tuple[Tone, str]:
         return Tone.GOOD, "yes, but late" if workload == kill.workload else "yes"
     if kill.ended or kill.unclear:
         return Tone.NEUTRAL, "not known"
+    # A node's workloads get their verdicts only when the node is back in service.
+    if not kill.verdict and fate.seconds is not None:
+        return Tone.GOOD, f"yes, within {whole_seconds(fate.seconds)}"
     if kill.verdict != Verdict.NOT_RECOVERED:
-        return Tone.OPEN, "not yet"
+        is_held = kill.is_held and workload == kill.workload
+        return Tone.OPEN, "kept out of service on purpose" if is_held else "not yet"
     is_down = workload == kill.workload or workload in (kill.node_pods or NodePods()).awaited
     return (Tone.BAD, "no") if is_down else (Tone.NEUTRAL, "not known")

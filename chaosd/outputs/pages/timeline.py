@@ -49,7 +49,7 @@ from chaosd.ledger.witnessed import Witnessed
 from chaosd.text import as_sentence, several
 
 _MAX_NAMED = 10
-_STEPS = ("emptied", "signal", "down", "back", "undone", "recovered")
+_STEPS = ("emptied", "signal", "down", "back", "ready", "held", "undone", "recovered")
 _LATE = ("healed", "waiting", "deadline")
 
 
@@ -215,6 +215,18 @@ class _Timeline:
             yield from self._machine(times.told, times.hit)
         elif self._action not in (Action.DRAIN, TAINT):
             yield self._signal()
+        # The kill's own recovery waits for the node, so it can be much later.
+        seconds = [self._kill.fate_of(name).seconds for name in self._kill.workloads[1:]]
+        if seconds and None not in seconds:
+            last = max(filter(None, seconds), default=0)
+            when = f"about {whole_seconds(last)}"
+            yield Row("ready", "Its workloads were Ready again", when, mark_moment(last), Tone.GOOD)
+        if times.held is not None and (times.undone is not None or self._kill.is_held):
+            end = max(times.held, self._elapsed if times.undone is None else times.undone)
+            when = whole_seconds(end - times.held) + (" so far" if times.undone is None else "")
+            marks = (Mark(Shape.WAITING, times.held, end),)
+            note = "That is on purpose: it is the policy's hold."
+            yield Row("held", "Node kept out of service", f"for {when}", marks, note=note)
         if times.undone is not None:
             marks = (Mark(Shape.SIGNAL, times.undone, times.undone),)
             label = "Taint or node gone" if self._kill.is_node_gone else "Taint removed"
@@ -260,9 +272,9 @@ class _Timeline:
         if kill.ended is None and not kill.unclear and (has_failed or not kill.verdict):
             marks = (Mark(Shape.WAITING, 0.0, self._elapsed),)
             when = f"{whole_seconds(self._elapsed)} so far"
-            yield Row(
-                "waiting", "Not recovered yet", when, marks, Tone.BAD if has_failed else Tone.OPEN
-            )
+            tone = Tone.BAD if has_failed else Tone.OPEN
+            if not kill.is_held:  # the hold has its own row
+                yield Row("waiting", "Not recovered yet", when, marks, tone)
         elif times and times.healed is not None:
             marks = (Mark(Shape.WAITING, 0.0, times.healed), *mark_moment(times.healed))
             yield Row("healed", "Healthy again, too late", by_time(times.healed), marks, Tone.BAD)
