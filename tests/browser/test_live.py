@@ -90,14 +90,18 @@ def test_a_refresh_keeps_typed_text(visitor: Visitor) -> None:
     assert field.input_value() == "myshop/Deployment/web"
 
 
-def test_a_refresh_keeps_the_focus_on_a_link(visitor: Visitor) -> None:
-    """The element is another one, and has the focus and the outline again."""
+@pytest.mark.parametrize("column", [0, 1], ids=["its own link", "a link that all rows have"])
+def test_the_focus_stays_with_a_kill_that_a_new_one_pushes_down(
+    visitor: Visitor, column: int
+) -> None:
     page = open_paused(visitor)
-    link = page.locator("#next tbody a").nth(1)
-    link.focus()
-    page.evaluate("window.old = document.activeElement")
-    refresh_until(page, "() => !window.old.isConnected")
-    assert link.evaluate("one => one === document.activeElement")
+    page.locator("#last tbody tr").first.locator("a").nth(column).focus()
+    focused = "(it => [it.href, it.closest('tr').cells[0].innerText])(document.activeElement)"
+    before = page.evaluate(focused)
+    refresh_until(
+        page, "before => document.querySelector('#last tbody time').dateTime > before", newest(page)
+    )
+    assert page.evaluate(focused) == before
 
 
 def test_a_refresh_keeps_the_scroll_position(visitor: Visitor) -> None:

@@ -57,3 +57,21 @@ def test_a_team_finds_its_findings_and_copies_a_whole_box(reader: Visitor) -> No
     assert page.locator(".finding[open]").count() == page.locator(".finding").count() == 3
     page.locator("pre").first.select_text()
     assert yaml.safe_load(page.evaluate("getSelection().toString()")) == PATCH
+
+
+@pytest.mark.parametrize("has_clipboard", [True, False], ids=["localhost", "plain HTTP"])
+def test_a_button_copies_its_own_patch(reader: Visitor, has_clipboard: bool) -> None:
+    page = reader.opened("/risks?target=team-16", permissions=["clipboard-read", "clipboard-write"])
+    page.evaluate("navigator.clipboard.writeText('')")
+    page.evaluate("window.clipboard = navigator.clipboard")
+    if not has_clipboard:
+        page.evaluate("Object.defineProperty(navigator, 'clipboard', {value: undefined})")
+    page.get_by_role("button", name="Copy").nth(1).click()
+    page.get_by_role("button", name="Copied").wait_for()
+    assert yaml.safe_load(page.evaluate("clipboard.readText()")) == PATCH
+
+
+def test_no_copy_button_shows_without_javascript(reader: Visitor) -> None:
+    page = reader.opened("/risks?target=team-16", java_script_enabled=False)
+    expect(page.locator("pre").first).to_be_visible()
+    assert page.get_by_role("button", name="Copy").count() == 0

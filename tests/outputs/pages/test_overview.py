@@ -154,7 +154,7 @@ def test_a_tenants_name_stays_short_text(field):
     lines = report(evidence).splitlines()
     assert any("<script>" in line for line in lines)
     assert all(line.isprintable() and len(line) <= 80 and line[:2] != "9." for line in lines)
-    assert view(evidence).all("script") == []
+    assert [script["src"] for script in view(evidence).all("script")] == ["./static/copy.js"]
 
 
 def test_the_bars_are_stacked_to_scale():

@@ -12,19 +12,34 @@
   let isFinal = false;
   let last = live.textContent;
 
-  // Where the focus is within a part: by id, or as the nth thing in it that can have the focus.
   const CAN_FOCUS = "a[href], button, input, select, summary, [tabindex]";
+  // How to recognize the focused element among the new ones, the surest way first. Its position
+  // won't do: a new kill pushes all rows down.
+  const LIKENESSES = [
+    ["name", "href", "row", "time"],
+    ["name", "href", "row"],
+    ["name", "row"],
+    ["href", "row"],
+  ];
 
-  function focusPosition(part) {
-    const focused = document.activeElement;
-    if (!focused || !part.contains(focused)) return null;
-    return { id: focused.id, nth: [...part.querySelectorAll(CAN_FOCUS)].indexOf(focused) };
+  function describe(element) {
+    const row = element.closest("tr, li, article");
+    return {
+      name: element.tagName + (element.id || element.ariaLabel || element.textContent),
+      href: element.href ?? element.tagName + element.className,
+      row: row?.querySelector("th, h2, h3, a")?.textContent,
+      time: row?.querySelector("time")?.dateTime,
+    };
   }
 
-  function restoreFocus(part, where) {
-    if (!where) return;
-    const element = where.id ? document.getElementById(where.id) : part.querySelectorAll(CAN_FOCUS)[where.nth];
-    if (element) element.focus({ preventScroll: true });
+  function restoreFocus(part, before) {
+    if (!before || part.contains(document.activeElement)) return;
+    const elements = [...part.querySelectorAll(CAN_FOCUS)].map((element) => [element, describe(element)]);
+    const findAlike = (keys) => elements.find(([, now]) => keys.every((key) => now[key] === before[key]));
+    // If it is gone, the part takes the focus, so that Enter opens nothing that the reader didn't choose.
+    const [element] = LIKENESSES.map(findAlike).find(Boolean) ?? [part];
+    if (element === part) part.tabIndex = -1;
+    element.focus({ preventScroll: true });
   }
 
   function hasSelection(part) {
@@ -63,7 +78,7 @@
   // details, and how far tables are scrolled.
   function updatePart(part, fresh) {
     if (part.innerHTML === fresh.innerHTML) return;
-    const where = focusPosition(part);
+    const focused = part.contains(document.activeElement) && describe(document.activeElement);
     const opened = [...part.querySelectorAll("details[open][id]")].map((element) => element.id);
     const scrolled = [...part.querySelectorAll(".scroll")].map((element) => element.scrollLeft);
     if (hasSelection(part)) merge(part, fresh);
@@ -73,7 +88,7 @@
       if (details) details.open = true;
     }
     part.querySelectorAll(".scroll").forEach((element, nth) => { element.scrollLeft = scrolled[nth] || 0; });
-    restoreFocus(part, where);
+    restoreFocus(part, focused);
   }
 
   function show(text) {
@@ -100,7 +115,7 @@
     live.textContent = `${last} Updated as it happens.`;
     stale.textContent = "";
     // A page that can no longer change, such as that of a finished kill, comes without this script.
-    isFinal = !fresh.querySelector("script");
+    isFinal = !fresh.querySelector("script[src$='chaosd.js']");
     if (isFinal) live.textContent = last;
   }
 
