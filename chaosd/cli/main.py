@@ -12,7 +12,6 @@ from chaosd.cli.failure_code import choose_failure_code
 from chaosd.cli.habits import respell
 from chaosd.cli.help import INSPECT, Group
 from chaosd.cli.interpreter import tune_interpreter
-from chaosd.cli.manual import find_manual
 from chaosd.cli.output import (
     EXIT_USAGE,
     Failed,
@@ -23,6 +22,7 @@ from chaosd.cli.output import (
     print_problems,
 )
 from chaosd.cli.version import print_version
+from chaosd.outputs.pages.manual import find_manual
 
 INTERRUPTED = 130
 _READ_ONLY_COMMANDS = frozenset(name for name, entry in COMMANDS.items() if entry.panel == INSPECT)

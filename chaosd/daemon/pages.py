@@ -6,12 +6,13 @@ from datetime import date
 from http import HTTPStatus
 from importlib.metadata import version
 from typing import Any
+from urllib.parse import urlencode
 from zoneinfo import ZoneInfo
 
 from msgspec.structs import replace
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
-from starlette.responses import HTMLResponse, PlainTextResponse, Response
+from starlette.responses import HTMLResponse, PlainTextResponse, RedirectResponse, Response
 from starlette.routing import BaseRoute, Mount, Route
 from starlette.staticfiles import StaticFiles
 
@@ -47,6 +48,8 @@ from chaosd.kill.forecast import Forecast
 from chaosd.outputs.pages.axis import Axis
 from chaosd.outputs.pages.blackouts import list_blackouts
 from chaosd.outputs.pages.calendar import MONTHS, add_months, twelve_months
+from chaosd.outputs.pages.manual import render_manual
+from chaosd.outputs.pages.matrix import Selection
 from chaosd.outputs.pages.recent import describe_recent, recently_killed
 from chaosd.outputs.pages.sequel import Sequel
 from chaosd.outputs.pages.story import Story
@@ -85,6 +88,7 @@ class Pages:
             Route("/risks", self._risks),
             Route("/workloads", self._workloads),
             Route("/why", self._why),
+            Route("/docs/{name:path}", self._manual),
             Mount("/static", StaticFiles(packages=[("chaosd.outputs.pages", "static")])),
         ]
 
@@ -138,8 +142,13 @@ class Pages:
         return self._render("risks.html", "./", {"risks": self._api.risks(), "query": query})
 
     def _workloads(self, request: Request) -> Response:
-        fields = self._workloads_page.fields(request.query_params)
-        return self._render("workloads.html", "./", fields)
+        matrix = self._workloads_page.lay_out(request.query_params)
+        target, evidence = matrix.selection.target or "", matrix.evidence
+        is_named = target.count("/") == 2 and matrix.selection == Selection(target=target)
+        # A kill links to workloads that are gone, or are no services. Those have only a history.
+        if is_named and not (evidence.workloads or evidence.unread):
+            return RedirectResponse(f"why?{urlencode({'target': target})}", HTTPStatus.FOUND)
+        return self._render("workloads.html", "./", {"matrix": matrix})
 
     def _policies(self, _: Request) -> Response:
         return self._render("policies.html", "./", {"status": self._api.status()})
@@ -220,13 +229,19 @@ class Pages:
         code = HTTPStatus.OK if history.known else HTTPStatus.NOT_FOUND
         return self._render("why.html", "./", fields, code)
 
+    def _manual(self, request: Request) -> Response:
+        name = request.path_params["name"]
+        content = render_manual(name)
+        if content is None:
+            raise HTTPException(HTTPStatus.NOT_FOUND)
+        return self._render("manual.html", _root_of(request), {"name": name, "content": content})
+
     def failure(
         self, request: Request, code: HTTPStatus, headers: Mapping[str, str], detail: str
     ) -> Response:
         """Render an error page."""
-        root = "../" * request.scope["path"].lstrip("/").count("/") or "./"
         fields = {"code": int(code), "phrase": code.phrase, "detail": detail}
-        return self._render("failure.html", root, fields, code, headers)
+        return self._render("failure.html", _root_of(request), fields, code, headers)
 
     def _find_policy(self, name: str) -> Policy:
         configuration = self._api.configuration()
@@ -263,6 +278,12 @@ class Pages:
         }
         text = html(template, self._api.now, self._api.zone, root, {**common, **fields})
         return HTMLResponse(text, code, headers)
+
+
+def _root_of(request: Request) -> str:
+    """The address of the first page, relative to the one that was requested."""
+    path: str = request.scope["path"]
+    return "../" * path.lstrip("/").count("/") or "./"
 
 
 def _show_history(question: HistoryQuery, history: Answer, api: Api) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from chaosd.daemon.queries import WorkloadsQuery, read_query
 from chaosd.evidence.fleet.report import Evidence
 from chaosd.history.answer import newest_kills
 from chaosd.kill.context import Context
-from chaosd.outputs.pages.matrix import Selection, lay_out
+from chaosd.outputs.pages.matrix import Matrix, Selection, lay_out
 
 MAX_AGE = timedelta(minutes=1)
 """For how long the workloads aren't listed again, unless a kill has brought new evidence."""
@@ -38,13 +38,13 @@ class WorkloadsPage:
         self._lock = Lock()
         self._cached: tuple[object, Evidence] | None = None  # with its cache key
 
-    def fields(self, parameters: QueryParams) -> dict[str, object]:
-        """The fields of the template for a query. Raises HTTPException."""
+    def lay_out(self, parameters: QueryParams) -> Matrix:
+        """Lay out the matrix that a query asks for. Raises HTTPException."""
         query = read_query(MatrixQuery, parameters)
         selection = Selection(
             query.owner, query.target or None, query.show, query.page, query.group
         )
-        return {"matrix": lay_out(self._evidence(WorkloadsQuery(query.target)), selection)}
+        return lay_out(self._evidence(WorkloadsQuery(query.target)), selection)
 
     def _evidence(self, place: WorkloadsQuery) -> Evidence:
         """Readers wait for each other, since most of them need the same answer."""

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from chaosd.daemon.web import SECURE
+from tests.daemon.links import crawl
 from tests.daemon.reading import Page
 from tests.daemon.served import FILE, HTML, Served, served
 from tests.history.kills import over
@@ -142,25 +143,23 @@ def test_only_get_and_head_are_allowed(shop: Served, path: str) -> None:
 
 
 def test_no_link_is_broken(shop: Served) -> None:
-    """Every address on every page answers, below whatever prefix: all of them are relative."""
-    seen: set[str] = set()
-    for path in PAGES[:-2]:
-        page = look(shop, path)
-        base = shop.client.base_url.join(path)
-        for tag, name in (("a", "href"), ("link", "href"), ("script", "src"), ("form", "action")):
-            seen |= {
-                str(base.join(result[name]).copy_with(fragment=None)) for result in page.all(tag)
-            }
-    assert len(seen) > 10
-    for url in seen:
-        wanted = 422 if "script" in url and "why" in url else 200
-        assert shop.client.get(url).status_code == wanted, url
+    pages, broken = crawl(shop, with_calendar=True)
+    assert broken == []
+    assert {"/policies/web", "/calendar", "/workloads?target=shop/Deployment/web"} <= pages.keys()
+
+
+def test_a_node_that_ran_a_victim_is_not_ruled_out(shop: Served) -> None:
+    intent = shop.site.intents(dry_run=False)[0]
+    for name in (intent.victim.node, f"node/{intent.victim.node}"):
+        words = Page(shop.html("/why", target=name, at="last hour")).words
+        assert "or a pod on it" in words
+        assert intent.victim.name in words
 
 
 def test_assets_have_the_right_content_type(shop: Served) -> None:
     """And nothing else is served beside it."""
     page = look(shop, "/")
-    (style, icon), (script,) = page.all("link"), page.all("script")
+    (style, icon), (_, script) = page.all("link"), page.all("script")
     for url, kind in (
         (style["href"], "text/css"),
         (icon["href"], "image/svg+xml"),

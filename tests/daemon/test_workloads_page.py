@@ -45,9 +45,7 @@ class Viewer:
         self._page = WorkloadsPage(Api(self._context, self._connection), self._context)
 
     def matrix(self, query: str = "") -> Matrix:
-        matrix = self._page.fields(QueryParams(query))["matrix"]
-        assert isinstance(matrix, Matrix)
-        return matrix
+        return self._page.lay_out(QueryParams(query))
 
     def owners(self, query: str = "") -> dict[str, str | None]:
         return {row.workload: row.owner for row in self.matrix(query).rows}

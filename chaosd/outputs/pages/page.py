@@ -25,6 +25,7 @@ lazy from chaosd.evidence.fleet.tally import Tally
 lazy from chaosd.evidence.wording.account import details_of
 lazy from chaosd.evidence.wording.history_text import describe_others
 lazy from chaosd.outputs.pages.banner import headline, tone
+lazy from chaosd.outputs.pages.manual import link_citations
 lazy from chaosd.outputs.pages.next_kills import list_possible
 lazy from chaosd.outputs.pages.node_fates import format_fates
 lazy from chaosd.outputs.pages.recent import describe_fixed
@@ -109,7 +110,7 @@ def html(template: str, now: datetime, zone: str, root: str, fields: Mapping[str
     """
     compiled = _environment(for_browsers=True).get_template(template)
     local_now = now.astimezone(ZoneInfo(zone))
-    return compiled.render(now=local_now, zone=zone, root=root, **fields)
+    return link_citations(compiled.render(now=local_now, zone=zone, root=root, **fields), root)
 
 
 def configmap(namespace: str) -> str:
