@@ -16,13 +16,12 @@ from chaosd.calls import AnswerTooLarge, CallFailed, NotSent
 from chaosd.daemon.witness_metrics import MAX_PAGE_BYTES, GarbledError, parse_counters
 from chaosd.http import Deadline, Reply, enforce_deadlines, exchange
 from chaosd.k8s.meta import WorkloadKey
-from chaosd.k8s.workloads import known_by_name
 from chaosd.kill.executor import failed_call_reason
 from chaosd.ledger.witnessed import WitnessFault
 from chaosd.text import clipped
 from chaosd.victims.witness.identity import WitnessPod, find_witness
 from chaosd.victims.witness.samples import Answer, NoAnswer, Sample, success_time
-from chaosd.victims.workloads import WorkloadPods, read_workload
+from chaosd.victims.workloads import read_workload
 
 TIMEOUT = 1.0
 """Real seconds for one complete answer."""
@@ -105,12 +104,15 @@ class WitnessReader:
         self.read([name for name in workloads if not self._recent(name)], TIMEOUT * 1.5)
         return {name: sample for name in workloads if (sample := self._recent(name))}
 
-    def read_served(self, workload: str) -> WorkloadPods | None:
-        key = WorkloadKey.parse(workload)
+    def has_lost_pods(self, workload: str, since: datetime, desired: int | None) -> bool:
         try:
-            return read_workload(self._reads, key) or WorkloadPods(known_by_name(key), ())
+            members = read_workload(self._reads, WorkloadKey.parse(workload))
         except CallFailed:
-            return None
+            return False
+        if members is None:
+            return bool(desired)
+        stayed = sum(not pod.deleting and pod.created <= since for pod in members.pods)
+        return stayed < (desired or members.workload.desired or 0)
 
     def pause(self, seconds: float) -> None:
         self._network.pause(self.real(seconds))

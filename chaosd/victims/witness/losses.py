@@ -100,14 +100,11 @@ def _has_other_cause(source: WitnessSource, ledger: Ledger, workload: str, answe
     if (ended := ended_at(last)) is None:
         return False
     siblings = sorted(sharing_witness(ledger, hit, answer.uid) - {hit})
-    for name in (hit, *siblings[:_MAX_SIBLINGS]):
-        if (members := source.read_served(name)) is not None:
-            # A scale-down lowers what it wants now.
-            desired = last.desired if name == last.workload else members.workload.desired
-            kept = sum(not pod.deleting and pod.created <= ended for pod in members.pods)
-            if kept < (desired or 0):
-                return True
-    return False
+    # Only the size at the kill shows a scale-down, and it is known of the kill's own workload.
+    return any(
+        source.has_lost_pods(name, ended, last.desired if name == last.workload else None)
+        for name in (hit, *siblings[:_MAX_SIBLINGS])
+    )
 
 
 def _is_last(intent: Intent, sample: Sample | None) -> bool:

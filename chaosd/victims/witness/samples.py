@@ -8,7 +8,6 @@ from msgspec import Struct
 
 from chaosd.ledger.witnessed import Baseline, Counters, WitnessFault
 from chaosd.reasons import Code, Reason, not_checked_here
-from chaosd.victims.workloads import WorkloadPods
 
 _MAX_PAUSE = timedelta(seconds=3)
 """A witness without a success for this long makes no progress, whatever its outage says."""
@@ -64,8 +63,11 @@ class WitnessSource(Protocol):
     def read_recent(self, workloads: Collection[str]) -> Mapping[str, Sample]:
         """Return a recent sample of each. Waits only for those that nobody has read lately."""
 
-    def read_served(self, workload: str) -> WorkloadPods | None:
-        """Read a workload that has a witness, with any pods that are left; None if that fails."""
+    def has_lost_pods(self, workload: str, since: datetime, desired: int | None) -> bool:
+        """Whether fewer than ``desired`` of a workload's pods have stayed ``since`` then.
+
+        None stands for as many as it wants now. False if the workload can't be read.
+        """
 
     def pause(self, seconds: float) -> None:
         """Wait between two reads."""
@@ -91,9 +93,9 @@ class NoWitnesses:
         del workloads
         return {}
 
-    def read_served(self, workload: str) -> WorkloadPods | None:
-        del workload
-        return None
+    def has_lost_pods(self, workload: str, since: datetime, desired: int | None) -> bool:
+        del workload, since, desired
+        return False
 
     def pause(self, seconds: float) -> None:
         pass
