@@ -38,11 +38,11 @@ class Spared(StrEnum):
     VETOED = "vetoed", "opted out or paused"
     NOT_SELECTED = "notSelected", "selected by no policy"
     NOT_EARNED = "notEarned", "waiting to pass a gentler test, which no policy runs"
+    BAD_ANNOTATION = "badAnnotation", "with an invalid annotation"
     ACTION_NOT_ACCEPTED = "actionNotAccepted", "excluded by chaosd.io/actions"
     DATA_LOST = "dataLost", "that lost data (fix that, then run chaosd forgive)"
     UNRECOVERED = "unrecovered", "held back by a workload that didn't recover"
     FAILED = "failed", "spared after an earlier kill, until a fix or chaosd forgive"
-    BAD_ANNOTATION = "badAnnotation", "with an invalid annotation"
     PROTECTED = "protected", "marked as critical or not to be disrupted"
     NOT_READY = "notReady", "whose pods don't become Ready"
     TOO_FEW_REPLICAS = "tooFewReplicas", "with too few replicas"
@@ -61,13 +61,16 @@ class Spared(StrEnum):
 
 
 _INTENDED = (Spared.NOT_OPTED_IN, Spared.VETOED, Spared.NOT_SELECTED, Spared.ACTION_NOT_ACCEPTED)
-_AFTER_KILLS = (Spared.FAILED,)
+_AFTER_KILLS = (Spared.DATA_LOST, Spared.UNRECOVERED, Spared.FAILED)
 
 
 class Lasts(Enum):
     """Whether waiting ends a reason."""
 
+    UNTIL_ITS_TIME = auto()
+    """Time alone ends it, as it does a cooldown."""
     FOR_A_WHILE = auto()
+    """It usually ends soon, but nothing guarantees that."""
     WHILE_IN_FLUX = auto()
     """The candidate is changing, so its other reasons may say nothing about tomorrow."""
     IF_AT_REST = auto()
@@ -102,6 +105,8 @@ class ReasonFacts(Struct, frozen=True, kw_only=True):
     step: str | None
     """What to do next; None if the code alone doesn't tell. It must have no braces. One with ": "
     is taken to end in a command, and gets no full stop."""
+    way_out: str | None = None
+    """Replaces the step for a workload's owner, who has made no attempt to try again."""
     try_clause: str | None = None
     """Replaces the clause in ``chaosd try``, if the detail names a key of the configuration."""
     try_step: str | None = None
@@ -220,6 +225,7 @@ _ANOTHER_TARGET = "choose another target"
 ANOTHER_DEPLOYMENT = "try another Deployment"
 _INSTALL = "install chaosd to test it (docs/databases.md)"
 _ASK_OWNER = "ask its owner whether that is still needed"
+_FIX_OR_FORGIVE = "fix what the kill showed. If chaosd still waits then, run `chaosd forgive`"
 _WHEN_READY = "try again when all its pods are Ready: kubectl get pods -n {namespace}"
 _NOT_SELECTED = "isn't selected by the policy"
 _TOO_SOON = "it is too soon for another kill ({})"
@@ -305,6 +311,7 @@ class Code(OpenEnum):
         predicate="is outside the owner's hours",
         step="wait for the next window (the hours in which kills are allowed)",
         try_step="try again during the hours that its owner allows",
+        lasts=Lasts.UNTIL_ITS_TIME,
         meanings={
             Table.ATTEMPT: (
                 "It is outside the hours that"
@@ -317,6 +324,7 @@ class Code(OpenEnum):
         code="windowTooShort",
         clause="the window is {}",
         step="wait for a window with enough time left, or shorten the deadline",
+        lasts=Lasts.UNTIL_ITS_TIME,
         meanings={
             Table.ATTEMPT: (
                 "The window closes before the policy's `deadline`. Extend the window, or shorten"
@@ -366,6 +374,7 @@ class Code(OpenEnum):
         code="limitPerHour",
         clause="the hourly limit is reached ({})",
         step="wait, or raise limits.perHour",
+        lasts=Lasts.UNTIL_ITS_TIME,
         meanings={
             Table.ATTEMPT: "That [limit](configuration.md#limits-policieslimits) is reached."
             " Wait, or raise it."
@@ -375,6 +384,7 @@ class Code(OpenEnum):
         code="limitPerDay",
         clause="the daily limit is reached ({})",
         step="wait, or raise limits.perDay",
+        lasts=Lasts.UNTIL_ITS_TIME,
         meanings={
             Table.ATTEMPT: "That [limit](configuration.md#limits-policieslimits) is reached."
             " Wait, or raise it."
@@ -384,6 +394,7 @@ class Code(OpenEnum):
         code="limitConcurrent",
         clause="too many kills are in progress ({})",
         step="wait for the kills in progress to end, or raise limits.concurrent",
+        lasts=Lasts.UNTIL_ITS_TIME,
         meanings={
             Table.ATTEMPT: "That [limit](configuration.md#limits-policieslimits) is reached."
             " Wait, or raise it."
@@ -650,6 +661,7 @@ class Code(OpenEnum):
         clause="it is too young ({})",
         predicate="is younger than minAge",
         step="wait, or lower select.minAge",
+        lasts=Lasts.UNTIL_ITS_TIME,
         meanings={
             Table.WORKLOAD: "The victim is younger than `select.minAge`.",
             Table.NODE: (
@@ -665,6 +677,7 @@ class Code(OpenEnum):
         step="use a policy that needs fewer, or scale it up if it may run more pods",
         try_clause="it has fewer than 2 Ready pods, so nothing would be left to serve",
         try_step="if two of its pods may run at once, scale it up and try again",
+        way_out="scale it up, or use a policy with a lower select.minReplicas",
         lasts=Lasts.IF_AT_REST,
         spared=Spared.TOO_FEW_REPLICAS,
         meanings={Table.WORKLOAD: "Fewer than `select.minReplicas` pods are Ready."},
@@ -697,6 +710,7 @@ class Code(OpenEnum):
         predicate="is being updated",
         step="try again after the rollout",
         try_step="try again after the rollout",
+        way_out="let the rollout finish",
         lasts=Lasts.WHILE_IN_FLUX,
         meanings={Table.WORKLOAD: "The workload is being updated."},
     )
@@ -706,6 +720,7 @@ class Code(OpenEnum):
         predicate="isn't Ready",
         step="try again when all its pods are Ready",
         try_step=_WHEN_READY,
+        way_out="get all its pods Ready",
         lasts=Lasts.WHILE_IN_FLUX,
         spared=Spared.NOT_READY,
         meanings={Table.WORKLOAD: "A pod isn't Ready."},
@@ -852,6 +867,7 @@ class Code(OpenEnum):
         predicate="is blocked by the rules for disruption budgets",
         step="try again when the budget allows it, which may need another replica",
         try_step="try again when the budget allows it, which may need another replica",
+        way_out="let its budget allow an eviction, which may need another replica",
         lasts=Lasts.IF_AT_REST,
         spared=Spared.DISRUPTION_BUDGET,
         meanings={
@@ -883,6 +899,7 @@ class Code(OpenEnum):
         background=_TOO_SOON,
         predicate="was killed recently",
         step="try again after that time",
+        lasts=Lasts.UNTIL_ITS_TIME,
         meanings={
             Table.ATTEMPT: (
                 "The last kill was too recent for `limits.minGap`. Wait, or shorten the gap."
@@ -895,6 +912,7 @@ class Code(OpenEnum):
         background=_TOO_SOON,
         predicate="was killed recently",
         step="try again after that time",
+        lasts=Lasts.UNTIL_ITS_TIME,
         meanings={Table.WORKLOAD: "The workload was killed recently."},
     )
     UNRECOVERED = ReasonFacts(
@@ -902,6 +920,8 @@ class Code(OpenEnum):
         background="after an earlier kill, {}",
         predicate="is blocked by a failed recovery",
         step="fix what did not recover, or run `chaosd forgive` on it to stop waiting",
+        lasts=Lasts.UNTIL_FIXED,
+        spared=Spared.UNRECOVERED,
         meanings={
             Table.ATTEMPT: (
                 "Workloads [didn't recover](operations.md#a-workload-didnt-recover). Fix them, or"
@@ -913,6 +933,7 @@ class Code(OpenEnum):
         code="notSurvived",
         predicate="didn't survive this action before",
         step="run `chaosd report` to see what to fix",
+        way_out=_FIX_OR_FORGIVE,
         lasts=Lasts.UNTIL_FIXED,
         spared=Spared.FAILED,
         meanings={
@@ -926,6 +947,7 @@ class Code(OpenEnum):
         code="hurtsOthers",
         predicate="would take another workload down",
         step="run `chaosd report` to see which workload to fix",
+        way_out=_FIX_OR_FORGIVE,
         lasts=Lasts.UNTIL_FIXED,
         spared=Spared.FAILED,
         meanings={
@@ -939,6 +961,7 @@ class Code(OpenEnum):
         code="stuckCaller",
         predicate="had a caller stay on a frozen pod",
         step="run `chaosd report` to see which caller to fix",
+        way_out="fix that caller. If chaosd still waits then, run `chaosd forgive` on the caller",
         lasts=Lasts.UNTIL_FIXED,
         spared=Spared.FAILED,
         meanings={
@@ -952,6 +975,7 @@ class Code(OpenEnum):
         code="uncleanExit",
         predicate="didn't exit cleanly when last evicted",
         step="run `chaosd report` to see what to fix",
+        way_out=_FIX_OR_FORGIVE,
         lasts=Lasts.UNTIL_FIXED,
         spared=Spared.FAILED,
         meanings={
@@ -992,6 +1016,7 @@ class Code(OpenEnum):
         code="nothingToShow",
         predicate="can't get a clear result from this action",
         step="run `chaosd history WORKLOAD` to see what its last test lacked",
+        way_out="name a page to test in the annotation chaosd.io/check-path, or change its setup",
         lasts=Lasts.IF_AT_REST,
         spared=Spared.NOTHING_TO_SHOW,
         meanings={
@@ -1181,6 +1206,7 @@ class Code(OpenEnum):
         code="readBackPending",
         background=_ABOUT_WITNESS,
         step="try again in a minute",
+        lasts=Lasts.UNTIL_ITS_TIME,
         meanings={
             Table.WITNESS: (
                 "The witness hasn't verified its writes since the last kill. Wait a minute."
@@ -1216,7 +1242,7 @@ class Code(OpenEnum):
         background="a witness (the owner's test client) has reported lost data: {}",
         predicate="lost data",
         step="find and fix the cause of the loss; `chaosd forgive` then allows kills again",
-        lasts=Lasts.IF_AT_REST,
+        lasts=Lasts.UNTIL_FIXED,
         spared=Spared.DATA_LOST,
         meanings={
             Table.WITNESS: (
@@ -1265,6 +1291,7 @@ class Code(OpenEnum):
         code="noCapacity",
         predicate="would need more room on the nodes",
         step="make room on the nodes, and try again",
+        way_out="make room on the nodes",
         lasts=Lasts.IF_AT_REST,
         spared=Spared.MAY_NOT_RETURN,
         meanings={

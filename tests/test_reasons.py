@@ -12,9 +12,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from chaosd.evidence.fleet.next_test import Obstacle
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.survey import survey_witnessed
-from chaosd.reasons import Code, Reason, has_permanent
+from chaosd.reasons import Code, Reason, Table, has_permanent, is_lasting
 from chaosd.refusals import describe_counts
 from chaosd.tryout.advice import tell_refusal
 from chaosd.victims.eligibility import CHAOSD_LABEL
@@ -133,3 +134,12 @@ def test_the_witness_of_a_critical_workload_is_still_read_for_drains() -> None:
     scene = Scene(fill=fill)
     targets = scene.process().context.targets
     assert survey_witnessed(scene.configuration, targets, scene.now()) == {str(WEB)}
+
+
+def test_each_reason_that_keeps_a_workload_for_good_has_a_group_and_a_step() -> None:
+    lasting = [Reason(code) for code in Code if is_lasting((Reason(code),))]
+    of_nodes = {Code.NOTHING_TO_MOVE, Code.NEEDS_SWITCHOVER}
+    for reason in lasting:
+        if Table.WORKLOAD in reason.facts.meanings and reason.code not in of_nodes:
+            assert reason.facts.spared, reason
+            assert "try again" not in Obstacle.of(reason, (), lasts=True).step, reason

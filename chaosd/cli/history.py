@@ -20,6 +20,7 @@ from chaosd.evidence.wording.history_text import describe_answer
 from chaosd.history.answer import DEFAULT_LIMIT, Answer, Place, Question
 from chaosd.history.links import port_forward
 from chaosd.risks.evidence import read_evidence
+from chaosd.risks.next_tests import Inquiry
 from chaosd.text import MAX_LINES, clipped, closest_match, listed
 
 _DATA_LIMIT = 1000
@@ -119,14 +120,16 @@ def report(
         raise UsageError(f"{place} isn't a service: run `chaosd history {place} --verbose`")
     connection = session.snapshot if target else session.connection
     ledger = session.newest()
+    configuration = session.valid_configuration
     # Without a configuration, the whole cluster is read.
     evidence = read_evidence(
         connection.api,
         connection.namespace,
         connection.history,
         ledger,
-        session.valid_configuration,
-        Names(connection, session.valid_configuration, ledger).place_of_workloads(target),
+        configuration,
+        Names(connection, configuration, ledger).place_of_workloads(target),
+        Inquiry(guards=connection.for_command(configuration).guards if configuration else ()),
     )
     if target and not evidence.workloads and not evidence.unread:
         advice = "write one like shop/Deployment/web, or a namespace, or run `chaosd report`"

@@ -49,12 +49,14 @@ from chaosd.history.revision import revision_of
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.kill.context import Context
 from chaosd.kill.forecast import Forecast, quick_forecast
+from chaosd.kill.survey import is_idle
 from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.outputs.pages.agenda import Agenda, PolicyAgenda
 from chaosd.outputs.pages.matrix import Selection, select_evidence
 from chaosd.outputs.pages.story import Story, story_of_intent, story_of_kill
 from chaosd.outputs.status import KillView, PolicyNow, Status, current_status, kills
 from chaosd.risks.evidence import read_evidence
+from chaosd.risks.next_tests import Inquiry
 from chaosd.text import as_sentence
 from chaosd.victims.workloads import read_workload
 
@@ -241,11 +243,13 @@ class Api:
             if (surveyed := context.plan.rates.get(policy.name)) is not None
         }
         ledger = self._ledger()
-        cache_key = configuration, seed, rates, ledger.revision, f"{now:%F %R}"
+        surveys = context.work.surveys.copy()
+        idle = {name for name, survey in surveys.items() if is_idle(survey.counts)} - rates.keys()
+        cache_key = configuration, seed, rates, idle, ledger.revision, f"{now:%F %R}"
         with self._forecast_lock:
             if self._cached_forecast is None or self._cached_forecast[0] != cache_key:
                 forecast = quick_forecast(
-                    configuration, seed, rates, ledger, now, limit=MAX_LIMIT + 1
+                    configuration, seed, rates, ledger, now, limit=MAX_LIMIT + 1, idle=idle
                 )
                 self._cached_forecast = cache_key, forecast
             return self._cached_forecast[1]
@@ -325,6 +329,7 @@ class Api:
         ledger = self._ledger_or_empty()
         configuration = self._context.loaded.configuration
         with self._exclusive_connection() as connection:
+            forbidden = self._context.preflight.forbidden_namespaces
             place = Names(connection, configuration, ledger).place_of_workloads(query.target)
             evidence = read_evidence(
                 connection.api,
@@ -333,7 +338,7 @@ class Api:
                 ledger,
                 configuration,
                 place,
-                _QUESTION_TIMEOUT,
+                Inquiry(_QUESTION_TIMEOUT, connection.guards, forbidden),
             )
         return select_evidence(evidence, Selection(query.owner, show=query.show, group=query.group))
 

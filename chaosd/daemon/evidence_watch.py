@@ -16,6 +16,7 @@ from chaosd.outputs.metrics.evidence_series import EvidenceSeries, list_evidence
 from chaosd.outputs.metrics.metrics import Metrics
 from chaosd.reasons import Code
 from chaosd.risks.evidence import read_evidence
+from chaosd.risks.next_tests import Inquiry
 from chaosd.risks.scan import Reader
 from chaosd.victims.opt_in import NO_LABELS, OptInState, opt_in_reasons
 
@@ -82,6 +83,7 @@ class EvidenceWatch:
         judged = (intent for intent in ledger.all_intents() if intent.verdict)
         return {
             "configuration": self._context.loaded.fingerprint,
+            "forgiven": ledger.forgiven,
             "nightly scan": self._context.night.risks.at,
             **{intent.id: (intent.verdict, intent.shown) for intent in judged},
         }
@@ -94,6 +96,7 @@ class EvidenceWatch:
         zone = configuration.windows.zone
         now = connection.clock.now()
         weeks = count_weeks(read_known(connection.history, ledger, now, zone).all(), now, zone)
+        guards = connection.for_one_question(_TIMEOUT_SECONDS).guards
         evidence = read_evidence(
             connection.api,
             connection.namespace,
@@ -101,7 +104,7 @@ class EvidenceWatch:
             ledger,
             configuration,
             Place(),
-            _TIMEOUT_SECONDS,
+            Inquiry(_TIMEOUT_SECONDS, guards, self._context.preflight.forbidden_namespaces),
             on_service=opt_ins.note,
         )
         self._metrics.expect_kills_in(opt_ins.opted_in_namespaces)

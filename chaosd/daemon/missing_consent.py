@@ -9,15 +9,13 @@ from chaosd.config.model import Configuration, Policy
 from chaosd.daemon.wiring import Connection
 from chaosd.k8s.seen import Seen
 from chaosd.outputs.pages.outlook import Outlook, outlook
-from chaosd.reasons import Code, Reason, has_permanent
+from chaosd.reasons import Reason, has_permanent
 from chaosd.review.preview import Previewed
 from chaosd.text import several
 from chaosd.victims.consent import CONSENT_CODES, may_need_consent
 from chaosd.victims.target import Candidate, Examined, Scope, Target
 
 _MAX_LINES = 10
-_LISTED = CONSENT_CODES | {Code.NOT_SURVIVED, Code.UNCLEAN_EXIT}
-"""To repeat a known failure needs consent too: ``chaosd forgive``."""
 
 
 class Unconsented(Struct, frozen=True):
@@ -36,14 +34,14 @@ class MissingConsent(Struct):
 
     def note(self, policy: Policy, candidate: Candidate) -> None:
         """Add one of a policy's candidates."""
-        if has_permanent(tuple(it for it in candidate.reasons if it.code not in _LISTED)):
+        if has_permanent(tuple(it for it in candidate.reasons if not _is_listed(it))):
             return
         examined = candidate.examined if isinstance(candidate, Previewed) else Examined()
         missing = [
             Unconsented(policy.name, name, reason)
             for name, reasons in {candidate.key: candidate.reasons, **examined.staying}.items()
             for reason in reasons
-            if reason.code in _LISTED
+            if _is_listed(reason)
         ]
         self.spared += missing
         # Consent is examined last, so any reason that may pass can hide the want of it.
@@ -63,6 +61,11 @@ class MissingConsent(Struct):
                 f"Consent wasn't checked for {several(self.unchecked, 'candidate')}."
                 " To check one: chaosd explain NAME"
             )
+
+
+def _is_listed(reason: Reason) -> bool:
+    """To repeat a known failure needs consent too: ``chaosd forgive``."""
+    return reason.code in CONSENT_CODES or reason.facts.awaits_fix
 
 
 def read_outlook(

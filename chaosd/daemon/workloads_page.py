@@ -14,6 +14,7 @@ from chaosd.daemon.queries import WorkloadsQuery, read_query
 from chaosd.evidence.fleet.report import Evidence
 from chaosd.history.answer import newest_kills
 from chaosd.kill.context import Context
+from chaosd.ledger.ledger import Ledger
 from chaosd.outputs.pages.matrix import Matrix, Selection, lay_out
 
 MAX_AGE = timedelta(minutes=1)
@@ -54,7 +55,11 @@ class WorkloadsPage:
         try:
             current = self._context.current
             kills = newest_kills(current.ledger) if current else None
-            cache_key = place, self._context.loaded.configuration, kills
+            # These decide the next tests, and whoever has just changed one expects to see that.
+            ledger = current.ledger if current else Ledger()
+            decisions = ledger.forgiven, ledger.losses, ledger.halt_now(self._api.now)
+            paused = ledger.paused_now(self._api.now)
+            cache_key = place, self._context.loaded.configuration, kills, decisions, paused
             if self._cached and self._cached[0] == cache_key and self._is_fresh(self._cached[1]):
                 return self._cached[1]
             self._cached = None  # so that there are never two in memory

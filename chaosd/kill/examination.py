@@ -37,6 +37,11 @@ def examine_victim(
         screen = PodScreen(scope, ledger, guards, past.spare_reasons, measured)
         scope = replace(scope, screen=screen)
     examined = target.examine(scope, victim)
+    if scope.wants_all_reasons and examined.victim:
+        # The guards say nothing about a victim that already has a reason against it.
+        guarded = guards.apply(scope, replace(examined, reasons=()), ledger)
+        earlier = past.victim_reasons(workload, examined)
+        return replace(guarded, reasons=(*examined.reasons, *earlier, *guarded.reasons))
     if not examined.reasons:
         examined = replace(examined, reasons=past.victim_reasons(workload, examined))
     return guards.apply(scope, examined, ledger)

@@ -127,12 +127,14 @@ def quick_forecast(
     ledger: Ledger,
     now: datetime,
     limit: int = MAX_FORECAST_KILLS,
+    idle: Collection[str] = (),
 ) -> Forecast:
     """Make the quick forecast that a running daemon serves, without asking the cluster.
 
     It has up to ``limit`` kills within 31 days, or fewer days if there are very many workloads.
     ``seed`` is None if this process doesn't know it. ``rates`` are the workloads of the mean-time
-    policies that this process has surveyed.
+    policies that this process has surveyed. The ``idle`` policies have no candidate, so they get no
+    kills, and leave their turns to the others.
     """
     unknown: dict[str, str] = {}
     for policy in configuration.policies:
@@ -142,6 +144,8 @@ def quick_forecast(
             unknown[policy.name] = (
                 "this process has not surveyed its workloads yet; the leader does"
             )
+        elif policy.name in idle:
+            unknown[policy.name] = "it had nothing to kill when chaosd last looked"
     predictable = tuple(policy for policy in configuration.policies if policy.name not in unknown)
     workloads = sum(len(rates.get(policy.name, ())) for policy in predictable)
     days = max(1, min(MAX_FORECAST_DAYS, MAX_FORECAST_WORK // max(1, workloads)))

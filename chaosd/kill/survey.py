@@ -12,7 +12,7 @@ from chaosd.config.model import Configuration, Policy, TargetKind
 from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.owner_keys import WITNESS
 from chaosd.k8s.seen import Seen
-from chaosd.reasons import Code, Reasons, has_permanent
+from chaosd.reasons import Code, Reason, Reasons, has_permanent, is_lasting
 from chaosd.schedule.times import MeanTime, Rate
 from chaosd.victims.opt_in import is_vetoed_by_other_value
 from chaosd.victims.rate import rate_of
@@ -112,6 +112,11 @@ def share_survey(
         return targets
     others = cast(dict[TargetKind, Target], targets)  # a ChainMap writes only to its first map
     return ChainMap({TargetKind.POD: pods.with_one_survey(policies)}, others)
+
+
+def is_idle(counts: Mapping[str, int]) -> bool:
+    """Whether a survey's counts by code show that waiting gives its policy no candidate."""
+    return all(is_lasting((Reason(Code(code)),)) for code, count in counts.items() if count)
 
 
 def survey(scope: Scope, target: Target, read: ReadCandidates = read_candidates) -> Surveyed:

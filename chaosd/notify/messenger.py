@@ -1,8 +1,10 @@
 """The thread that sends messages while this process is the leader."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import datetime
 from functools import partial
+
+from msgspec.structs import replace
 
 from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import ClusterClient
@@ -28,10 +30,14 @@ from chaosd.notify.notifications import (
 from chaosd.notify.send import PLATFORM, file_name, read_addresses, send
 from chaosd.notify.witnesses import WitnessRoll
 from chaosd.risks.blockers.record import Blocker
+from chaosd.risks.next_tests import Inquiry, prepare_previews, read_next_test
 from chaosd.risks.read_owner import read_owner
 
 _STEP_SECONDS = 20.0
 _RETRY_SECONDS = 600.0
+_MAX_NEXT_TESTS = 5
+_INQUIRY = Inquiry(seconds=5.0)
+"""A failure's message must not wait long for that."""
 
 
 class Messenger:
@@ -51,6 +57,7 @@ class Messenger:
         self._context = context
         self._document = HistoryDocument(api, namespace, MESSAGES_NAME)
         self._namespace = namespace
+        self._api = api
         self._reads = ClusterClient(api)
         self._blockers = blockers
         self._cascades = RecentCascades(context.history)
@@ -113,12 +120,32 @@ class Messenger:
             queue = message.to, message.has_failure
             if not context.leading or boot < self._not_before.get(queue, boot):
                 continue
-            if self._deliver(message, addresses[message.to], configuration.cluster):
+            text = "\n\n".join(
+                (message.text, *self._tell_next_tests(message, configuration, ledger))
+            )
+            if self._deliver(
+                replace(message, text=text), addresses[message.to], configuration.cluster
+            ):
                 sent = sent.plus(message, now)
                 self._sent = sent
                 self._sync_sent_log()
             else:
                 self._not_before[queue] = boot + _RETRY_SECONDS
+
+    def _tell_next_tests(
+        self, message: Message, configuration: Configuration, ledger: Ledger
+    ) -> Iterator[str]:
+        """Say of each workload that failed whether chaosd will test it again, if that is known."""
+        failed = dict.fromkeys(it.workload for it in message.notifications if it.is_failure)
+        keys = [WorkloadKey.parse(name) for name in failed if name]
+        keys = [key for key in keys if key.namespace][:_MAX_NEXT_TESTS]
+        api = self._api.for_one_question(_INQUIRY.seconds)
+        history = self._context.history
+        preview_of = prepare_previews(api, history, ledger, configuration, keys, _INQUIRY)
+        for key in keys:
+            next_test = read_next_test(api, ledger, configuration, key, preview_of)
+            if next_test.answer != "unknown":
+                yield "\n".join((f"About {key}:", *next_test.sentences))
 
     def _sync_sent_log(self) -> SentLog:
         """Load the log of sent notifications, or save it if it has changed; raises CallFailed.

@@ -7,19 +7,20 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cached_property, partial
 
 from msgspec.structs import asdict, replace
 
 from chaosd.calls import CallFailed
 from chaosd.config.model import TargetKind
 from chaosd.interfaces import Clock
+from chaosd.kill.admission import Conditions, stop_reasons
 from chaosd.kill.examination import examine_victim, ledger_reasons
 from chaosd.kill.guards import VictimChecks
 from chaosd.kill.limits import limit_reasons
 from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.ledger.store import LedgerStore, LedgerUnusable
-from chaosd.reasons import Code, Reason, Reasons, is_lasting
+from chaosd.reasons import Code, Lasts, Reason, Reasons, is_lasting
 from chaosd.refusals import is_never_meant
 from chaosd.review.candidate_checks import CandidateChecks
 from chaosd.review.track_record import TrackRecord, TrackRecords
@@ -29,7 +30,9 @@ from chaosd.victims.target import Candidate, Examined, Scope, Target
 _MAX_EXAMINED = 300
 """Of the candidates likely to need consent, and again of the others. Each costs requests."""
 _MAX_SECONDS = 30.0
-_UNDECIDED = (Code.NOT_CHECKED_HERE, Code.TOO_SLOW)
+_MAX_VICTIMS = 20
+"""Of one workload, if all their reasons are wanted. An attempt gives up after fewer."""
+UNDECIDED = (Code.NOT_CHECKED_HERE, Code.TOO_SLOW)
 """Only chaosd's pod can tell, or a witness was not read."""
 
 
@@ -63,6 +66,15 @@ class Preview:
         reasons = (*workload.reasons, *self.checks.all_reasons(workload, self.scope.now))
         return tuple(dict.fromkeys(reasons))
 
+    @cached_property
+    def stops(self) -> Reasons:
+        """What stops the policy whatever its victim, such as a halt."""
+        configuration, policy, now = self.scope.configuration, self.scope.policy, self.scope.now
+        return (
+            *stop_reasons(Conditions(now, self.ledger), configuration, policy),
+            *limit_reasons(self.ledger, configuration.limits, policy, now),
+        )
+
     def examine(self, workload: Candidate, victim: Candidate) -> Examined:
         """Examine one of a workload's victims, and collect all reasons against it."""
         scope, ledger, policy = self.scope, self.ledger, self.scope.policy
@@ -79,15 +91,21 @@ class Preview:
     def examine_best(self, workload: Candidate) -> Examined:
         """Examine a workload's victims until one may be killed. Otherwise return the closest."""
         refused = []
+        goes_on = self.scope.wants_all_reasons
         victims = self.target.victims(self.scope, workload)
-        for victim in victims:
-            examined = (
-                Examined(victim.reasons) if victim.reasons else self.examine(workload, victim)
-            )
+        chosen = (
+            sorted(victims, key=lambda it: bool(it.reasons))[:_MAX_VICTIMS] if goes_on else victims
+        )
+        for victim in chosen:
+            is_settled = victim.reasons and (not goes_on or victim.key == workload.key)
+            examined = Examined(victim.reasons) if is_settled else self.examine(workload, victim)
             if not examined.reasons:
                 spared = {other.key: other.reasons for other in victims if other.reasons}
                 return replace(examined, staying=examined.staying or spared)
             refused.append(examined)
+            # A cooldown holds for all its pods, so the others would add nothing.
+            if goes_on and all(it.facts.lasts is Lasts.UNTIL_ITS_TIME for it in examined.reasons):
+                return examined
         if not refused:  # a plug-in's candidate may have no victim
             return Examined((Reason(Code.GONE, "it has no victims"),))
         return min(refused, key=lambda it: (is_lasting(it.reasons), is_never_meant(it.reasons[0])))
@@ -170,6 +188,6 @@ class CandidatePreviews:
             return candidate
         finally:
             self._seconds += self._clock.boot() - began
-        decided = (reason for reason in examined.reasons if reason.code not in _UNDECIDED)
+        decided = (reason for reason in examined.reasons if reason.code not in UNDECIDED)
         reasons = tuple(dict.fromkeys((*candidate.reasons, *decided)))
         return Previewed(**asdict(replace(candidate, reasons=reasons)), examined=examined)

@@ -1,6 +1,5 @@
 """Reads the evidence about workloads: the workloads, their kills and the nightly findings."""
 
-import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 
@@ -17,14 +16,18 @@ from chaosd.findings import Risks
 from chaosd.history.answer import KnownKills, Place, read_known
 from chaosd.history.related import read_related
 from chaosd.history.store import HistoryStore
+from chaosd.k8s.meta import WorkloadKey
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.failing_checks import recent_errors
 from chaosd.ledger.ledger import Ledger
 from chaosd.ledger.shown import Weakness
+from chaosd.risks.next_tests import Inquiry, prepare_previews
 from chaosd.risks.night import Night
 from chaosd.risks.rules import RULES
 from chaosd.risks.scan import format_remedy
 from chaosd.risks.services import KINDS, Services, read_services
+
+_PATIENT = Inquiry()
 
 
 def read_evidence(
@@ -34,19 +37,25 @@ def read_evidence(
     ledger: Ledger,
     configuration: Configuration | None,
     place: Place,
-    seconds: float = math.inf,
+    inquiry: Inquiry = _PATIENT,
     *,
     on_service: Callable[[Workload], None] = lambda _: None,
 ) -> Evidence:
-    """Judge all workloads in a place, reading for at most ``seconds`` of real time.
+    """Judge all workloads in a place, and find out whether each will be tested again.
 
     ``namespace`` is chaosd's own. ``on_service`` is called with each service. Raises CallFailed.
     """
     night = _read_night(api, namespace)
     zone = configuration.windows.zone if configuration else "UTC"
+    about = [WorkloadKey(place.namespace, place.kind, place.name)] if place.name else []
+    preview_of = (
+        prepare_previews(api, history, ledger, configuration, about, inquiry)
+        if configuration
+        else lambda _: None
+    )
     # Nothing is read twice, and the manifests of thousands of workloads are too much to keep.
-    api = api.for_one_question(seconds, most=0)
-    services = read_services(api, configuration, place, on_service)
+    api = api.for_one_question(inquiry.seconds, most=0)
+    services = read_services(api, configuration, place, on_service, preview_of)
     now = api.clock.now()
     if place.name:
         known = read_related(history, ledger, now, zone, place.name)
@@ -77,6 +86,9 @@ def read_evidence(
         find_owners=partial(services.owners.find, noted_kinds=KINDS),
         find_revision=services.find_revision,
     )
+    if services.selection and inquiry.has_next_tests:
+        answered = services.selection.with_next_tests(evidence.workloads, is_named=bool(about))
+        evidence = evidence.only(answered)
     return _with_limits(evidence, services, known, ledger)
 
 

@@ -6,7 +6,7 @@ from chaosd.api_client import resources
 from chaosd.api_client.api import Api
 from chaosd.api_client.cluster import ClusterClient
 from chaosd.calls import CallFailed
-from chaosd.config.model import Configuration, Select
+from chaosd.config.model import Configuration, Policy, Select
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.report import Profile
 from chaosd.evidence.fleet.rounds import Round
@@ -18,11 +18,12 @@ from chaosd.k8s.owner_keys import WITNESS_FOR, read_key
 from chaosd.k8s.workloads import Workload
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.reasons import Reason
+from chaosd.review.preview import Preview
 from chaosd.risks.revisions import read_custom_revision
 from chaosd.risks.scan import Reader
 from chaosd.risks.selection import Selection
 from chaosd.risks.workload_owners import WorkloadOwners
-from chaosd.text import listed
+from chaosd.text import listed, several
 from chaosd.victims.custom_revisions import CustomRevisions
 from chaosd.victims.eligibility import CHAOSD_LABEL
 from chaosd.victims.workloads import BARE
@@ -45,7 +46,7 @@ class Services:
         self._custom_revisions = custom_revisions
         self._place = place
         self.owners = owners
-        self._selection = selection
+        self.selection = selection
         self._on_service = on_service
         self.revisions: dict[str, Revision] = {}
         self.profiles: dict[str, Profile] = {}
@@ -80,7 +81,7 @@ class Services:
 
         A kind's name may be used by other APIs too, so only what has opted in is a service.
         """
-        selection = self._selection
+        selection = self.selection
         if selection is None:
             return
         for kind in sorted(selection.kinds - {*resources.WORKLOADS, BARE}):
@@ -113,9 +114,10 @@ class Services:
 
     def _add(self, workload: Workload, revision: Revision) -> None:
         name = str(workload.key)
-        spared = self._selection.add(workload) if self._selection else None
+        if self.selection:
+            self.selection.add(workload)
         self.revisions[name] = revision
-        self.profiles[name] = Profile(workload.created, chart_of(workload), spared)
+        self.profiles[name] = Profile(workload.created, chart_of(workload))
         self.owners.note(workload.key, workload)
         self._on_service(workload)
         if read_key(workload, WITNESS_FOR):
@@ -127,18 +129,20 @@ class Services:
 
     def rounds(self, judged: Sequence[Judgement]) -> tuple[Round, ...]:
         """There are none unless all services were read."""
-        if self._selection is None or self._place != Place() or self.unread:
+        if self.selection is None or self._place != Place() or self.unread:
             return ()
-        return tuple(self._selection.rounds(judged))
+        return tuple(self.selection.rounds(judged))
 
     def name_unchecked(self) -> Iterator[str]:
         """What a report lacks because it could not be read, although no kill is missing."""
-        if self._selection is None:
+        if self.selection is None:
             yield "why services are untested (no valid configuration was found)"
-        elif not self._selection.has_all_namespaces:
+        elif not self.selection.has_all_namespaces:
             yield "why services are untested (namespaces can't be read)"
-        elif not self._selection.has_all_budgets:
+        elif not self.selection.has_all_budgets:
             yield "disruption budgets (they can't be listed)"
+        if self.selection and (count := self.selection.unexamined) and not self._place.name:
+            yield f"whether the pods of {several(count, 'service')} allow a kill (name one to see)"
         if self._unlisted_kinds:
             yield f"untested objects of kind {listed(self._unlisted_kinds)} (they can't be listed)"
 
@@ -148,6 +152,7 @@ def read_services(
     configuration: Configuration | None,
     place: Place,
     on_service: Callable[[Workload], None],
+    preview_of: Callable[[Policy], Preview | None],
 ) -> Services:
     """Call ``on_service`` with each service in a place. Raises CallFailed."""
     namespaces = configuration.namespaces if configuration else None
@@ -156,7 +161,8 @@ def read_services(
     owners = WorkloadOwners(Reader(api, scope, owner_label))
     selection = None
     if configuration:
-        selection = Selection(configuration, owners.namespaces, Reader(api, scope), api.clock.now())
+        reader, now = Reader(api, scope), api.clock.now()
+        selection = Selection(configuration, owners.namespaces, reader, now, preview_of)
     services = Services(place, owners, selection, on_service, CustomRevisions(ClusterClient(api)))
     services.read_built_in(Reader(api, scope, name=place.name.lower()))
     services.read_custom(ClusterClient(api), scope)

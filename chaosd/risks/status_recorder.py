@@ -14,6 +14,7 @@ from chaosd.ledger.ledger import Ledger
 from chaosd.on_demand import LOADING
 from chaosd.risks.night import MAX_LATENESS, Night, last_scan_due
 lazy from chaosd.risks.evidence import read_evidence
+lazy from chaosd.risks.next_tests import Inquiry
 
 _STEP_SECONDS = 60.0
 _TIMEOUT_SECONDS = 120.0
@@ -52,11 +53,12 @@ class StatusRecorder:
         """Record now, unless workloads or kills are missing. Raises CallFailed."""
         with LOADING:
             read = read_evidence  # this first use imports the whole report
+            inquiry = Inquiry(_TIMEOUT_SECONDS, has_next_tests=False)
         store = HistoryDocument(self._api, self._namespace, RISKS_NAME)
         document = store.read()  # first, so that a leader that stalls can't replace a newer one
         history = self._context.history
         evidence = read(
-            self._api, self._namespace, history, ledger, configuration, Place(), _TIMEOUT_SECONDS
+            self._api, self._namespace, history, ledger, configuration, Place(), inquiry
         )
         night = Night.read(document.text) if document else Night()
         statuses = night.statuses.updated(evidence.workloads, evidence.now, evidence.timezone)

@@ -196,6 +196,9 @@ class Scope(Struct, frozen=True):
     say against the eviction of one pod. Without it, each of those spares the whole node."""
     failed_reboot: Intent | None = None
     """The last reboot, if it failed and wasn't forgiven."""
+    wants_all_reasons: bool = False
+    """For ``examine``: a person asks, so go on after the first reasons, even if that costs reads.
+    An attempt never sets it."""
 
     def with_ledger(self, ledger: Ledger, own_id: str = "") -> Scope:
         """Add what the ledger's kills have taken down. ``own_id`` is the intent that asks."""

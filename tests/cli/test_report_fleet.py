@@ -122,14 +122,14 @@ def test_untested_objects_of_a_selected_custom_kind_count(shop, ask):
 def test_the_round_follows_schedules_and_limits(shop, ask):
     for number in range(23):
         scenarios.deployment(shop.cluster, "shop", f"w{number}", 2, opt_in=True)
-    assert words(ask()).count("At 80 evictions a week, each service is tested every 2 days.")
+    assert words(ask()).count("At 80 evictions a week, 24 of 26 services are tested every 2 days.")
     assert "expire" not in words(ask())
-    assert "Dry run. At 80 evictions a week, each service would be" in words(ask(file=FLEET))
+    assert "Dry run. At 80 evictions a week, 24 of 26 services would be" in words(ask(file=FLEET))
     slow = words(ask(file=LIVE.replace("perDay: 36", "perDay: 1")))
-    assert "At 5 evictions a week, each service is tested every 5 weeks. Results can" in slow
+    assert "At 5 evictions a week, 24 of 26 services are tested every 5 weeks. Results" in slow
     idle = "  - {name: idle, target: pod, action: evict, schedule: {every: 1h}, select: {names: x}}"
     assert "At 5 evictions" in words(ask(file=LIVE.replace("perDay: 36", "perDay: 1") + idle))
-    assert "is tested every" not in words(ask("shop"))  # the other namespaces were not read
+    assert "tested every" not in words(ask("shop"))  # the other namespaces were not read
 
 
 def test_the_round_counts_services_that_meet_after_by_consent(shop, ask):

@@ -4,9 +4,13 @@ from datetime import timedelta
 from types import SimpleNamespace
 from typing import NamedTuple
 
+from chaosd.config.model import TargetKind
 from chaosd.k8s.meta import Object
 from chaosd.k8s.workloads import Workload
+from chaosd.kill.guards import VictimChecks
 from chaosd.kill.survey import survey
+from chaosd.ledger.ledger import Ledger
+from chaosd.review.preview import Preview
 from chaosd.risks.selection import Selection
 from chaosd.schedule.times import MeanTime
 from chaosd.tryout.advice import tell_refusal
@@ -32,6 +36,10 @@ def treatment_of(workload: Workload) -> Treatment:
     candidate = candidate_of(rules, workload, UNMARKED, reasons)
     surveyed = survey(rules.scope, None, lambda *_: [candidate])
     namespaces = {"shop": Object(meta({"name": "shop", "namespace": ""}))}
-    spared = Selection(rules.scope.configuration, namespaces, _NO_BUDGETS, NOW).add(workload)
+    preview = Preview(rules.scope, Ledger(), {TargetKind.POD: None}, VictimChecks(()), None)
+    selection = Selection(
+        rules.scope.configuration, namespaces, _NO_BUDGETS, NOW, lambda _: preview
+    )
+    spared = selection.add(workload)
     step = tell_refusal(workload.key, reasons[0]).next_step if reasons else None
     return Treatment(bool(surveyed.rates), spared, step)

@@ -21,6 +21,7 @@ from chaosd.actions import facts_of
 from chaosd.evidence.coverage import HUNG_STREAMS, OPEN_CONNECTIONS, BlindSpot
 from chaosd.evidence.fixes.patches import is_patch
 from chaosd.evidence.fleet.failure_kind_status import FailureKindStatus, Outdated
+from chaosd.evidence.fleet.next_test import NextTest
 from chaosd.evidence.fleet.obstacles import Unjudged
 from chaosd.evidence.fleet.progress import Fixed, ServiceStatus, StatusChange, ToFix
 from chaosd.evidence.fleet.tally import Tally
@@ -40,12 +41,17 @@ NO_OWNER = "-"
 class Judgement(Struct, frozen=True, rename="camel"):
     """How a workload came through the kills of the last 90 days. The fields are public JSON.
 
+    It answers an owner's questions: how does it stand (``status``), what should I fix (``to_fix``
+    and ``weaknesses``), and will chaosd test it again (``next_test``)?
     ``survived``, ``recovered`` and ``kills`` are the sums of ``by_action``, for programs.
     """
 
     workload: str
+    """Its name, as in ``shop/Deployment/web``."""
     survived: int = 0
+    """How many kills it survived."""
     kills: int = 0
+    """How many kills count."""
     last: datetime | None = None
     """When the workload was last tested."""
     releases: int | None = None
@@ -59,6 +65,7 @@ class Judgement(Struct, frozen=True, rename="camel"):
     blind: str = ""
     """Why connections to its pods couldn't be measured on the last try."""
     recovered: int = 0
+    """After how many kills all its pods were Ready again."""
     by_action: tuple[Tally, ...] = ()
     """The counts for each kind of failure. People are shown only these, never the sums."""
     unknown: Mapping[str, str] = {}
@@ -74,7 +81,9 @@ class Judgement(Struct, frozen=True, rename="camel"):
     failing_check: str | None = None
     """The error for which a policy lately skipped it: test requests failed without a kill."""
     status: ServiceStatus = ServiceStatus.UNTESTED
+    """How it stands."""
     chart: str | None = None
+    """The Helm chart that it was made from."""
     to_fix: tuple[ToFix, ...] = ()
     """The causes of ``weaknesses``, without the risks."""
     to_retest: tuple[ToFix, ...] = ()
@@ -86,7 +95,7 @@ class Judgement(Struct, frozen=True, rename="camel"):
     unjudged: Unjudged | None = None
     """Why the workload has no clear result, if that is its status."""
     spared: Spared | None = None
-    """Why no policy kills it as it is."""
+    """Its group in the report, if no policy kills it as it is. ``next_test`` has the details."""
     status_changes: tuple[StatusChange, ...] = ()
     """The workload's past statuses, oldest first."""
     stuck_callers: tuple[str, ...] = ()
@@ -95,6 +104,8 @@ class Judgement(Struct, frozen=True, rename="camel"):
     """The kinds whose last failure a person has forgiven. Their counts stay."""
     risk_findings: tuple[Finding, ...] = ()
     """Those ``risks`` for which the nightly scan has kept the details, with their patches."""
+    next_test: NextTest = NextTest()
+    """Whether chaosd will test it again, and if not, why and what ends that."""
 
     @property
     def is_service(self) -> bool:
@@ -110,6 +121,16 @@ class Judgement(Struct, frozen=True, rename="camel"):
     def has_old_loss(self) -> bool:
         """Whether the workload lost data before a change, and no kill has confirmed a fix."""
         return any(cause.code == LOSES_DATA for cause in self.to_retest)
+
+    @property
+    def is_held_back(self) -> bool:
+        """Whether a policy refuses it for good, although nobody chose to leave it out."""
+        return self.next_test.is_refused and not (self.spared and self.spared.is_intended)
+
+    @property
+    def loss_in_short(self) -> str | None:
+        """A sentence on lost data, which must stay in sight until a retest confirms a fix."""
+        return "It lost data, and no retest has confirmed a fix." if self.has_old_loss else None
 
     @property
     def count_in_words(self) -> str:

@@ -33,6 +33,8 @@ class Round(Struct, frozen=True, rename="camel"):
     kills_per_week: float
     days: float
     dry_run: bool = False
+    untaken: int = 0
+    """How many other services there are, which this policy doesn't test as they are."""
 
     @property
     def is_too_long(self) -> bool:
@@ -45,14 +47,18 @@ class Round(Struct, frozen=True, rename="camel"):
         kills = round(self.kills_per_week, None if self.kills_per_week >= 10 else 1)
         singular, plural = nouns(self.action)
         pace = f"At {kills:,g} {singular if kills == 1 else plural} a week"
-        verb = "would be" if self.dry_run else "is"
+        who, verb = "each service", "is"
+        if self.untaken:
+            who = f"{self.services:,} of {self.services + self.untaken:,} services"
+            verb = "is" if self.services == 1 else "are"
+        verb = "would be" if self.dry_run else verb
         if round(self.days) <= 1:
             period = "day"
         elif self.days < 14:
             period = f"{self.days:.0f} days"
         else:
             period = f"{self.days / 7:,.0f} weeks"
-        return f"{pace}, each service {verb} tested every {period}."
+        return f"{pace}, {who} {verb} tested every {period}."
 
 
 def describe_rounds(rounds: Sequence[Round]) -> Iterator[str]:

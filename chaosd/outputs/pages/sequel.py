@@ -54,10 +54,10 @@ def _find_news(fix: Fix, story: Story, progress: Progress) -> FixNews | None:
         standing = progress.standing_of_failure(kill.kind_for(fix.workload), kill.dependency)
     problem = f"“{name_problem(fix.code)}” in {fix.workload}"
     if standing is Standing.MAY_BE_CHANCE:
-        return FixNews(f"{problem} may be chance. A retest will show whether it needs a fix.")
+        return FixNews(f"{problem} may be chance. Only a retest can show whether it needs a fix.")
     if standing is Standing.UNCONFIRMED:
         return FixNews(
-            f"The setup has changed since. A retest will show whether that fixed {problem}."
+            f"The setup has changed since. Only a retest can show whether that fixed {problem}."
         )
     retests = (it.kill for it in progress.fixed if it.code == fix.code and it.at > story.at)
     if standing is Standing.FIXED and (retest := next(retests, None)):

@@ -113,25 +113,30 @@ class DrawnNode:
         budgets = self._respected_budgets(pods)
         pod_reasons = self._read_pod_reasons(pods, contents, budgets)
         claims: tuple[Claim, ...] = ()
-        if not pod_reasons:
+        goes_on = self._scope.wants_all_reasons
+        if goes_on or not pod_reasons:
             hits = contents.list_hits(policy, are_evicted=self._drains)
             claims, unguarded = WitnessSearch(self._reads).claims(hits)
             witnessed = {claim.workload for claim in claims}
-            pod_reasons = unguarded or (
-                *self.outage_reasons(contents, budgets),
-                *read_harms(self._reads, self.has_route, self._scope, hits, witnessed),
-            )
-            pod_reasons = pod_reasons or self._capacity_reasons(pods, contents.volumes)
+            pod_reasons += unguarded
+            if goes_on or not unguarded:
+                pod_reasons += (
+                    *self.outage_reasons(contents, budgets),
+                    *read_harms(self._reads, self.has_route, self._scope, hits, witnessed),
+                )
+        if goes_on or not pod_reasons:
+            pod_reasons += self._capacity_reasons(pods, contents.volumes)
         node = self._reads.node(self._name)
         if node is None:
             return Examined((Reason(Code.GONE, f"there is no node {self._name}"),))
         # If its pods already forbid it, don't list all nodes.
-        obstacles = pod_reasons or (*self.fleet.reasons(node), *self.read_leaving_reasons(contents))
-        reasons = [*self._rules.reasons(node), *obstacles]
+        reasons = [*self._rules.reasons(node), *pod_reasons]
+        if goes_on or not pod_reasons:
+            reasons += (*self.fleet.reasons(node), *self.read_leaving_reasons(contents))
         reasons += self._machine_reasons(node, pods)
         outages = foresee_outages(owned, contents.workloads, budgets)
         node_pods = note_pods(node, pods, owned)
-        if reasons and not is_only_unchecked(tuple(reasons)):
+        if reasons and not (goes_on or is_only_unchecked(tuple(reasons))):
             return Examined(tuple(dict.fromkeys(reasons)), outages=outages, node_pods=node_pods)
         pool = self.fleet.pool_of(node)
         victim = node_victim(node, STATUS_DRAIN_TAINT if policy.node.status_taint else "")
@@ -139,7 +144,7 @@ class DrawnNode:
         if not self._drains:
             victim, first = final_step(node, policy.action)
         return Examined(
-            reasons=tuple(reasons),
+            reasons=tuple(dict.fromkeys(reasons)),
             victim=victim,
             impact=self._impact(node, contents, pool_lock(policy.node.pool, pool)),
             desired=self.fleet.ready_in_pool(pool),
@@ -309,9 +314,10 @@ class DrawnNode:
         reasons += budget_reasons_of(
             pods, budgets, policy.action, switchover=policy.node.switchover
         )
-        return (
-            reasons
-            or majority_reasons(contents.owned, contents.workloads, budgets)
+        if reasons and not self._scope.wants_all_reasons:
+            return reasons
+        return reasons + (
+            majority_reasons(contents.owned, contents.workloads, budgets)
             or self.read_majority_reasons(self._first_victims(contents.owned))
             or self._read_standby_reasons(self._primaries(pods))
         )

@@ -23,6 +23,7 @@ from chaosd.victims.helper_owners import HelperOwners
 from chaosd.victims.pod.actions import lasting_action, pod_action
 from chaosd.victims.pod.base import Chosen
 from chaosd.victims.pod.drawn import (
+    CAUSED_BY_KILL,
     DrawnWorkload,
     container_of,
     read_helper_reasons,
@@ -164,28 +165,32 @@ class PodTarget(Target):
         budgets = () if bypasses else read_budgets(self._reads, scope, key.namespace)
         node = read_node(self._reads, drawn, pod)
         over_budget = drawn.roles.budget_reasons(pod, budgets)
-        reasons = (
+        reasons: Reasons = (
             *drawn.shared(),
             *read_placed_pod_reasons(self._reads, drawn, pod, node, is_spared=bool(over_budget)),
             *read_witness_pod_reasons(self._reads, pod),
             *over_budget,
             *container_reasons,
         )
-        if reasons:
+        is_selected = not any(it.facts.is_selector or it.code is Code.OWN_POD for it in reasons)
+        goes_on = scope.wants_all_reasons and is_selected and not container_reasons
+        if reasons and not goes_on:
             return Examined(tuple(dict.fromkeys(reasons)))
         siblings = drawn.roles.siblings if policy.has_role else read_standbys(self._reads, drawn)
         outage = drawn.outage_check.one_pod_reasons(drawn, siblings, pod.uid, drawn.desired)
-        if outage and not policy.take:  # which asks for the owner's consent instead
-            return Examined(outage)
-        if container and (reasons := read_helper_reasons(self._reads, drawn, pod, node, container)):
+        # A `take` asks for the owner's consent instead. Missing pods already have their reason.
+        if not (policy.take or any(reason.code in CAUSED_BY_KILL for reason in reasons)):
+            reasons += outage
+        if container and (goes_on or not reasons):
+            reasons += read_helper_reasons(self._reads, drawn, pod, node, container)
+        if reasons and not goes_on:
             return Examined(reasons)
         witnesses = drawn.witnesses or WitnessSearch(self._reads)
         harms = partial(read_harms, self._reads, self._has_route, scope)
         chosen = Chosen(drawn, key, pod, container, budgets, siblings, witnesses, harms)
         planned = action.plan(chosen)
-        return (
-            planned if planned.reasons else replace(planned, annotations=read_keys(drawn.workload))
-        )
+        reasons = tuple(dict.fromkeys((*reasons, *planned.reasons)))
+        return replace(planned, reasons=reasons, annotations=read_keys(drawn.workload))
 
     @override
     def next(self, scope: Scope, intent: Intent) -> Next:
