@@ -17,7 +17,7 @@ from chaosd.kill.context import Context
 from chaosd.kill.guards import VictimChecks
 from chaosd.kill.log_events import Operation
 from chaosd.kill.recent_surveys import MIN_ELIGIBLE
-from chaosd.kill.survey import ELIGIBLE, share_survey
+from chaosd.kill.survey import ELIGIBLE, is_idle, share_survey
 from chaosd.ledger.ledger import Ledger
 from chaosd.outputs.pages.outlook import outlook
 from chaosd.reasons import has_permanent, is_lasting
@@ -52,6 +52,7 @@ class Surveyor:
         self._context = context
         self._has_logged_outlook = False
         self._counted: dict[Policy, datetime] = {}
+        self._checked: dict[Policy, float] = {}  # on the boot clock: whether it has a candidate
         self._confirm_at = 0.0
 
     def step(self) -> datetime:
@@ -69,6 +70,8 @@ class Surveyor:
             self._count(configuration, drawing, targets, now)
         elif any(self._is_due(configuration, policy, now) for policy in drawing):
             self._count(configuration, drawing, share_survey(context.targets, drawing), now)
+        if doubtful := [it for it in configuration.policies if self._may_be_idle(it)]:
+            self._count(configuration, doubtful, share_survey(context.targets, doubtful), now)
         context.surveys.forget_old(configuration, context.clock.boot())
         if context.clock.boot() >= self._confirm_at and (current := context.current):
             self._confirm_at = context.clock.boot() + _CONFIRM_EVERY_SECONDS
@@ -89,6 +92,18 @@ class Surveyor:
         counted = self._counted.get(policy)
         return counted is None or not counted <= now < counted + interval
 
+    def _may_be_idle(self, policy: Policy) -> bool:
+        """Whether to find out now if a policy has any candidate. An attempt may be weeks away."""
+        context = self._context
+        has_cheap_survey = policy.target in (TargetKind.POD, TargetKind.NODE)
+        if not (context.leading and has_cheap_survey) or isinstance(policy.schedule, MeanTime):
+            return False
+        if policy not in self._checked:
+            return True
+        known = context.work.surveys.get(policy.name)
+        is_old = context.clock.boot() - self._checked[policy] >= _CONFIRM_EVERY_SECONDS
+        return is_old and known is not None and is_idle(known.counts)
+
     def _count(
         self,
         configuration: Configuration,
@@ -101,14 +116,17 @@ class Surveyor:
         if not (context.leading and (current := context.current)):
             return
         records = QuestionRecords(self._connection.history, context.clock)
-        pods = targets[TargetKind.POD]
-        self._counted = {it: at for it, at in self._counted.items() if it in policies}
+        current_policies = set(configuration.policies)
+        self._counted = {it: at for it, at in self._counted.items() if it in current_policies}
+        self._checked = {it: at for it, at in self._checked.items() if it in current_policies}
+        self._checked |= dict.fromkeys(policies, context.clock.boot())
         for policy in policies:
             scope = Scope(configuration, policy, now)
+            target = targets[policy.target]
             exclusions = Exclusions()
             try:
                 checks = self._preview(scope, current.ledger, targets, records).checks
-                for candidate in context.surveys.read(scope, pods, context.clock.boot()):
+                for candidate in context.surveys.read(scope, target, context.clock.boot()):
                     if isinstance(candidate, Unselected):
                         exclusions.by_code.update(
                             {str(it): n for it, n in candidate.counts.items()}
@@ -119,10 +137,17 @@ class Surveyor:
                 context.report.failed(Operation("survey policy", policy.name), error)
                 self._counted[policy] = now
                 continue
-            # Long before an attempt, "none is eligible" would go on showing after a fix.
-            if exclusions.by_code[ELIGIBLE] or self._is_near_attempt(policy, now):
-                context.surveyed(policy.name, exclusions.by_code)
+            counts = exclusions.by_code
+            known = context.work.surveys.get(policy.name)
+            is_useful = counts[ELIGIBLE] or self._is_near_attempt(policy, now)
+            if _draws_first(policy) and is_useful:
+                context.surveyed(policy.name, counts)
                 self._counted[policy] = now
+            elif not is_idle(counts):
+                # "None is eligible" would go on showing after a cooldown or a rollout.
+                context.found_eligible(policy.name)
+            elif known is None or known.counts != counts:
+                context.surveyed(policy.name, counts)
 
     def _confirm_refusals(self, configuration: Configuration, ledger: Ledger) -> None:
         """Examine again what attempts have refused, and forget all that isn't confirmed."""

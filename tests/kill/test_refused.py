@@ -1,15 +1,19 @@
 """The counts of candidates include what the last attempts found."""
 
+from collections import Counter
 from dataclasses import replace
 from datetime import timedelta
 
 import pytest
 
-from chaosd.config.model import Action, NodeRules, TargetKind
+from chaosd.config.model import Action, Limits, NodeRules, Select, TargetKind
+from chaosd.daemon.api import Api
 from chaosd.daemon.missing_consent import read_outlook
+from chaosd.daemon.queries import PlanQuery
 from chaosd.daemon.surveyor import Surveyor
+from chaosd.outputs.pages.banner import headline
 from chaosd.outputs.status import current_status
-from chaosd.schedule.times import MeanTime
+from chaosd.schedule.times import Cron, MeanTime
 from tests.support import scenarios
 from tests.support.consent import TO_OUTAGE, consent
 from tests.support.scenes.partial_drains import deploys, on_n1
@@ -94,3 +98,31 @@ def test_a_refused_workload_that_has_left_takes_no_other_out_of_the_count():
         item["metadata"]["labels"]["chaosd.io/enabled"] = "false"
     pass_minutes(scene, process, 6)
     assert counts(process) == {"eligible": 1}
+
+
+def test_a_policy_without_candidates_takes_no_turns_in_the_forecast():
+    def of_namespace(name):
+        select = Select(namespaces=(name,), min_age=timedelta(0))
+        return policy(name, schedule=Cron("0 3 * * *"), select=select)
+
+    def fill(cluster):
+        scenarios.namespace(cluster, "logging")
+        scenarios.deployment(cluster, "shop", "web", 2, opt_in=True)
+
+    def planned():
+        kills = Api(process.context, process.connection).plan(PlanQuery(days=10)).kills
+        return Counter(kill.policy for kill in kills)
+
+    policies = of_namespace("logging"), of_namespace("shop")
+    scene = Scene(configured(*policies, limits=Limits(concurrent=1)), fill)
+    process = scene.leader()
+    surveyor = Surveyor(process.connection, process.context)
+    scene.run(5)
+    surveyor.step()
+    assert planned() == {"shop": 10}
+    assert headline(current_status(process.context)).endswith("by policy shop")
+
+    scenarios.deployment(scene.cluster, "logging", "agent", 2, opt_in=True)
+    scene.run(301)
+    surveyor.step()
+    assert planned() == {"shop": 5, "logging": 5}

@@ -32,7 +32,7 @@ def headline(status: Status) -> str:
     able = [policy for policy in status.policies if policy.able]
     if all(policy.no_victim for policy in able) and (no_victim := able[0].no_victim):
         return f"{_who_can_be_killed(able)}, but {no_victim.summary}"
-    return _who_can_be_killed(able)
+    return _who_can_be_killed([policy for policy in able if not policy.no_victim])
 
 
 def _who_can_be_killed(policies: Sequence[PolicyNow]) -> str:
