@@ -644,7 +644,7 @@ def current_status(context: Context) -> Status:
             halts_seen=context.observer.halts_seen,
             strays=context.preflight.strays,
             other_configuration=context.leader.other_configuration,
-            is_cut_off=context.observer.is_cut_off and not context.leading,
+            is_cut_off=context.observer.is_cut_off,
             ledger_bytes=len(last.document.text.encode()) if last else 0,
             risks=context.night.risks.counts if context.leading else {},
         ),
@@ -672,7 +672,7 @@ def status(
     halts = tuple(_halts(configuration, conditions, known, zone))
     policies = _policies(configuration, conditions, known, general) if configuration else None
     can_kill, why_not, obstacles = _can_kill(policies, conditions, general, halts)
-    if doubt := _doubt_about_leader(known, halts):
+    if not leading and (doubt := _doubt_about_leader(known, halts)):
         can_kill = None
         policies = tuple(replace(policy, unknown=doubt) for policy in policies or ())
     open_intents = tuple(KillView.of(intent, conditions.now) for intent in intents)

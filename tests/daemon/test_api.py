@@ -236,7 +236,7 @@ def test_before_it_has_started(tmp_path: Path) -> None:
         for name in ("kills", "plan", "days"):
             answer = result.get(f"/api/v1/{name}")
             assert "has not been read yet" in problem(answer, 503)["detail"]
-        assert result.json("status")["canKill"] is False
+        assert result.json("status")["canKill"] is None
         assert result.json("status")["policies"][0]["candidates"] == {}
 
 

@@ -29,7 +29,7 @@ def test_an_unreachable_api_server_is_waited_for(tmp_path: Path) -> None:
             assert "waiting for the API server: " in child.get("/readyz").text
             assert child.get("/healthz").text == "ok\n"
             page = child.get("/").text
-            assert page.startswith("Nothing can be killed now: ")
+            assert page.startswith("Unknown whether anything can be killed now: ")
             assert "waiting for the API server: " in page
             child.until(lambda: len(child.said(WAITING)) > 1)
             assert child.said("connected") == []

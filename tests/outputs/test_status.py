@@ -270,6 +270,11 @@ def test_a_standby_with_another_configuration_does_not_report_the_leaders_state(
     assert seen(ledger(halt=HALT), known=known, leading=False).can_kill is False
 
 
+def test_a_leader_has_no_doubt_left_from_its_time_as_a_standby() -> None:
+    known = StatusInputs(holder="chaosd-0.aaaa", other_configuration="the last one had another")
+    assert seen(known=known).can_kill is True
+
+
 def test_in_memory_state_wins_over_the_ledger() -> None:
     """The ledger knows no skipped attempts; without a memory its newest intent is the last."""
     book = ledger(intent(1), intent(2))
