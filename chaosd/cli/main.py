@@ -22,7 +22,7 @@ from chaosd.cli.output import (
     print_problems,
 )
 from chaosd.cli.version import print_version
-from chaosd.outputs.pages.manual import find_manual
+lazy from chaosd.outputs.pages.manual import find_manual
 
 INTERRUPTED = 130
 _READ_ONLY_COMMANDS = frozenset(name for name, entry in COMMANDS.items() if entry.panel == INSPECT)

@@ -15,7 +15,6 @@ lazy from dateparser.timezone_parser import pop_tz_offset_from_string
 
 from chaosd import duration
 from chaosd.schedule.period import may_be_range
-from chaosd.text import local as format_local
 
 AROUND = timedelta(minutes=15)
 """How far a question about one time reaches before and after it."""
@@ -77,7 +76,7 @@ def read_span(text: str, now: datetime, zone: str, *, is_start: bool) -> tuple[d
     except ValueError as error:
         raise ValueError(f"{error}, or a duration like 24h") from None
     if then.first > now:
-        when = format_local(then.first, zone)
+        when = f"{then.first.astimezone(ZoneInfo(zone)):%F %R} {zone}"
         raise ValueError(f"is {when}, which is in the future: write now, or an earlier time or day")
     if is_start or since:
         return then.first, now

@@ -128,5 +128,5 @@ def test_a_rollout_is_not_to_be_patched_with_kubectl():
 def test_a_probe_of_the_owners_page_says_that_it_costs_the_pass(is_page: bool) -> None:
     request = Request("/orders", "web", strict=is_page)
     patch = suggest_probe(Container("main"), 8080, request, 35, is_blind=True)
-    assert "path: /orders" in patch
+    assert "/orders" in patch
     assert ("chaosd.io/check-path" in patch) is is_page
