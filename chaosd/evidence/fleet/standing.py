@@ -15,7 +15,7 @@ own setup runs again. The same goes for a new *release* (any other rollout, such
 The report, sparing, a policy's ``after`` and the queue of retests all read these standings.
 """
 
-from collections.abc import Hashable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from enum import IntEnum, auto
 from typing import NamedTuple
@@ -72,14 +72,16 @@ class Fate(NamedTuple):
     kill_id: str | None = None
 
 
-_UNCONFIRMED = Fate(Standing.UNCONFIRMED)
+_FATES = {standing: Fate(standing) for standing in Standing}
+"""Those that no kill has given are shared, to save memory."""
+_UNCONFIRMED = _FATES[Standing.UNCONFIRMED]
 
 
-class TrackedFinding(Struct, kw_only=True):
+class TrackedFinding(Struct, kw_only=True, gc=False):
     """What later kills have made of one finding. It is small, so that the daemon can keep it."""
 
-    key: Hashable
-    """Equal for findings of the same problem."""
+    key: int
+    """The hash of ``Finding.key``, which is equal for findings of the same problem."""
     kind: FailureKind
     at: datetime
     kill_id: str | None
@@ -159,7 +161,7 @@ class Findings:
                 _note_revision(tracked, kill.revision)
             # Times are in whole seconds. Within one second, the finding wins.
             if kill.at > tracked.at and not tracked.is_settled:
-                _retest(tracked, finding, kill, is_shown_again=tracked.key in shown_again)
+                _retest(tracked, finding, kill, is_shown_again=finding.key in shown_again)
         for finding in own:
             self._make_room_for(finding)
             self.all.append((_track(finding), finding))
@@ -200,9 +202,9 @@ def list_worst(findings: Sequence[TrackedFinding], present: Revision) -> list[Tr
 
 def _track(finding: Finding) -> TrackedFinding:
     kill = finding.assessment
-    fate = Fate(Standing.MAY_BE_CHANCE if finding.may_be_chance else Standing.OPEN)
+    fate = _FATES[Standing.MAY_BE_CHANCE if finding.may_be_chance else Standing.OPEN]
     return TrackedFinding(
-        key=finding.key,
+        key=hash(finding.key),
         kind=kill.kind,
         at=kill.at,
         kill_id=kill.kill_id,

@@ -35,7 +35,7 @@ from chaosd.ledger.ledger import Revision
 from chaosd.ledger.shown import Served
 
 
-class Failure(Struct, frozen=True):
+class Failure(Struct, frozen=True, gc=False):
     """A kill that did a workload harm, and that the workload is spared from."""
 
     at: datetime

@@ -13,6 +13,7 @@ from collections.abc import Container, Iterator, Mapping, Sequence
 from enum import IntEnum
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from chaosd.evidence.fleet.finding import Finding, list_findings
 from chaosd.evidence.fleet.recent_assessments import RecentAssessments
@@ -127,6 +128,9 @@ def _replay(kills: Sequence[PastKill], withdrawals: Sequence[int]) -> Unsettled:
         if due := list_retests([tracked for tracked, _ in findings.all], kill.revision):
             due_before[kill.id] = due
         if assessed := assessments.get(kill.id):
+            # Share the summary's copies, which the daemon keeps anyway.
+            revision = kill.revision if kill.revision == assessed.revision else assessed.revision
+            assessed = replace(assessed, kill_id=kill.id, at=kill.at, revision=revision)
             findings.add(assessed, _list_unlisted_harm(kill, assessed))
     findings.forgive_until()
     return Unsettled([it for it, _ in findings.all if not it.is_settled], due_before)
