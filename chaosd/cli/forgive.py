@@ -161,7 +161,11 @@ def _describe_forgiving(session: Session, workload: str, revision: Revision) -> 
         return None
     past = PastKills.of(stored, ledger, dry_run=False)
     known = KnownFailures(past, ledger.forgiven, session.clock.now(), session.zone)
-    callers = known.stuck_callers
+    stuck = known.stuck_callers.stuck
+    stays = (*stuck.list_all_of(workload), *stuck.list_all_at(workload))
+    names = {name for stay in stays for name in (stay.caller, stay.backend)}
+    present = {name: _read_revision(session, name) for name in names}
+    callers = replace(known.stuck_callers, stuck=stuck.in_revisions(present))
     effects = []
     # One that awaits its retest counts too, because a rollback would bring it back.
     failures = [

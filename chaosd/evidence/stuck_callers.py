@@ -90,10 +90,12 @@ class Stay(Struct, frozen=True):
         is_backend_back = backend.setup and not has_new_setup(self.backend_revision, backend)
         if self.is_moot_in_new_setup and not (is_backend_back or self.confirmed_by):
             return Standing.ABSENT
-        is_caller_back = caller.release and not has_new_release(self.release, caller)
-        if is_caller_back and has_new_release(self.release, self.cleared_in):
-            return Standing.OPEN
-        return self.standing
+        if has_new_release(self.release, self.cleared_in):
+            is_undone = caller.release and not has_new_release(self.release, caller)
+        else:  # the same release let go, perhaps thanks to the backend's new setup
+            fixed_in = self.confirmed_by.revision if self.confirmed_by else UNKNOWN
+            is_undone = is_backend_back and has_new_setup(self.backend_revision, fixed_in)
+        return Standing.OPEN if is_undone else self.standing
 
     def is_other_release(self, release: Revision) -> bool:
         """Whether a release of the caller is known, and not known to be the one that stayed."""
@@ -183,6 +185,10 @@ class StuckCallers:
         """List every stay on a backend's pods. Those of one caller are oldest first."""
         return [stay for pair in self._by_backend.get(backend, {}).values() for stay in pair]
 
+    def list_all_of(self, caller: str) -> list[Stay]:
+        """List every stay of a caller."""
+        return [stay for pair in self._by_caller.get(caller, {}).values() for stay in pair]
+
     def of_caller(self, caller: str, *standings: Standing) -> Sequence[Stay]:
         """Return a caller's worst stay at each backend, if it has one of these standings."""
         return self._list_worst(self._by_caller.get(caller, {}).values(), standings)
@@ -204,6 +210,8 @@ class StuckCallers:
     def _add(self, freeze: PastFreeze) -> None:
         """Retest the stays at a backend with its next freeze, and add that freeze's own."""
         found = {stay.caller: stay for stay in find_stays(freeze)}
+        for pair in self._by_backend.get(freeze.backend, {}).values():
+            pair[:] = (_reopen_if_rolled_back(stay, freeze) for stay in pair)
         for stay in self.at_backend(freeze.backend, *Standing):
             if not stay.standing.is_settled:
                 self.retest_ids.add(freeze.id)
@@ -231,6 +239,14 @@ class StuckCallers:
 
         for pair in self._by_caller[caller].values():
             pair[:] = map(free, pair)
+
+
+def _reopen_if_rolled_back(stay: Stay, freeze: PastFreeze) -> Stay:
+    """Forget a stay's fix if a later freeze ran without it, so that this freeze is its retest."""
+    then = {stay.backend: freeze.revision, stay.caller: _release_of(freeze.find(stay.caller))}
+    if stay.standing is Standing.OPEN or stay.standing_in(then) is not Standing.OPEN:
+        return stay
+    return replace(stay, standing=Standing.OPEN, cleared_in=UNKNOWN, confirmed_by=None)
 
 
 def _retest(stay: Stay, freeze: PastFreeze) -> Stay:

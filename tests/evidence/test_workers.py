@@ -103,6 +103,16 @@ def test_an_unclean_exit_ends_only_after_a_change_and_is_never_fixed(
     assert bool(open_failures(kills[::-1] * 2, present)) is is_spared
 
 
+def test_another_way_to_exit_uncleanly_earns_no_further_retest():
+    first = evicted(3, 137)
+    killed = replace(first.shown, weaknesses=(Weakness(IGNORES_SIGTERM, "it was killed"),))
+    assert open_failures([replace(first, shown=killed), evicted(1, 1, NEW)], THIRD)
+
+
+def test_a_clean_exit_ends_nothing_if_no_change_is_known():
+    assert open_failures([evicted(3, 1, Revision()), evicted(1, 0, Revision())], Revision())
+
+
 def test_forgiving_withdraws_an_unclean_exit_until_the_retest():
     forgiven = [int((NOW - timedelta(days=2)).timestamp())]
 

@@ -116,6 +116,17 @@ def test_a_rollback_of_the_victim_brings_its_falls_back() -> None:
     assert shop.is_spared()
 
 
+def test_a_rollback_of_a_release_brings_them_back_too() -> None:
+    shop = Shop()
+    shop.change("web", {"image": "first"})
+    shop.kill(FELL)
+    shop.kill(FELL)
+    shop.change("web", {"image": "fixed"})
+    shop.kill(None)
+    shop.change("web", {"image": "first"})
+    assert shop.is_spared()
+
+
 def test_a_harmless_retest_ends_the_sparing() -> None:
     shop = Shop(FELL, FELL)
     shop.change("till", {"image": "fixed"})

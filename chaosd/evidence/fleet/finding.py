@@ -118,8 +118,10 @@ class Finding(Struct, frozen=True, dict=True):
     @cached_property
     def likeness(self) -> Hashable:
         """Equal for findings that repeat each other: the same would fix or forgive them."""
-        revision, checks = self.assessment.revision, frozenset(map(type, self.failed_checks))
-        return self.key, revision.stable_setup or revision.setup, self.may_be_withdrawn, checks
+        kill, result = self.assessment, self.assessment.checks.result
+        test = kill.aim, result.method, result.port, result.path, *map(type, self.failed_checks)
+        setup = kill.revision.stable_setup or kill.revision.setup
+        return self.key, setup, self.may_be_withdrawn, test
 
     @property
     def sort(self) -> Hashable:
@@ -174,8 +176,11 @@ class Finding(Struct, frozen=True, dict=True):
             return False
         if self.is_unclean_exit:
             # An idle worker exits cleanly too, so a clean exit counts only after a change.
+            then, now = earlier.revision, later.revision
+            has_changed = has_new_setup(then, now) or has_new_release(then, now)
             is_repeated = any(weakness.code == self.code for weakness in later.weaknesses)
-            return self.has_changed_by(later) and _has_shown_exit(later) and not is_repeated
+            is_unclean = is_repeated or (later.worker is not None and later.worker.has_unclean_exit)
+            return has_changed and _has_shown_exit(later) and not is_unclean
         if self.weakness:
             return later.rules_out(self.weakness, earlier)
         if not self.is_repeated_by(later) or later.has_failed_probe:

@@ -115,6 +115,8 @@ class Progress:
     ) -> None:
         self._findings = Findings(withdrawals)
         self._revision = UNKNOWN
+        self._setup = UNKNOWN
+        """The last revision whose setup is known."""
         self._newest: WorkloadAssessment | None = None
         self.changes: list[StatusChange] = []
         """The workload's past statuses, oldest first. A new setup shows only with its first kill.
@@ -142,9 +144,9 @@ class Progress:
         return cls(assessments.of(workload), present, withdrawals)
 
     def _move_to(self, revision: Revision) -> None:
-        if has_new_setup(self._revision, revision):
+        if has_new_setup(self._setup, revision):
             self._begin_setup()
-        self._revision = revision
+        self._revision, self._setup = revision, revision if revision.setup else self._setup
 
     def _begin_setup(self) -> None:
         """Move on to the workload's next setup, which starts without results."""

@@ -15,7 +15,7 @@ own setup runs again. The same goes for a new *release* (any other rollout, such
 The report, sparing, a policy's ``after`` and the queue of retests all read these standings.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 from enum import IntEnum, auto
 from typing import NamedTuple
@@ -28,7 +28,7 @@ from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.workload_assessment import WorkloadAssessment, by_setup
 from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.failure_kind import FailureKind
-from chaosd.ledger.ledger import Revision
+from chaosd.ledger.ledger import UNKNOWN, Revision
 
 _MAX_ALIKE = 10
 """Of findings that repeat each other, only the newest are kept. Kubernetes keeps as many releases
@@ -87,6 +87,8 @@ class TrackedFinding(Struct, kw_only=True, gc=False):
     kill_id: str | None
     is_failure: bool
     is_unclean_exit: bool
+    is_listed: bool
+    """False for harm that spares the workload, but is too uncertain for the report."""
     may_be_withdrawn: bool
     revision: Revision
     """The release and the setup that showed the finding."""
@@ -153,8 +155,8 @@ class Findings:
             # Forgiving has replaced the kill's verdict. But the replay hasn't reached that
             # withdrawal yet, and until then the workload had not recovered.
             kill = replace(kill, outcome=Outcome.FAILED, stayed_down=True)
-        own = [*list_findings(kill), *unlisted]
-        shown_again = {finding.key for finding in own}
+        own = [(it, True) for it in list_findings(kill)] + [(it, False) for it in unlisted]
+        shown_again = {finding.key for finding, _ in own}
         for tracked, finding in self.all:
             # A drain doesn't know the release, which must not look like a rollback.
             if kill.revision.release or has_new_setup(tracked.last_killed, kill.revision):
@@ -162,9 +164,9 @@ class Findings:
             # Times are in whole seconds. Within one second, the finding wins.
             if kill.at > tracked.at and not tracked.is_settled:
                 _retest(tracked, finding, kill, is_shown_again=finding.key in shown_again)
-        for finding in own:
+        for finding, is_listed in own:
             self._make_room_for(finding)
-            self.all.append((_track(finding), finding))
+            self.all.append((_track(finding, is_listed=is_listed), finding))
         return kill
 
     def _make_room_for(self, new: Finding) -> None:
@@ -173,17 +175,18 @@ class Findings:
         if len(alike) >= _MAX_ALIKE:
             del self.all[alike[0]]
         elif len(self.all) >= _MAX_FINDINGS:
-            urgency = [(not it.is_settled, old.assessment.has_lost_data) for it, old in self.all]
+            urgency = [_rank_by_urgency(tracked, old) for tracked, old in self.all]
             del self.all[urgency.index(min(urgency))]
 
 
-def list_in_order(kills: Iterable[WorkloadAssessment]) -> Iterator[WorkloadAssessment]:
-    """Yield a workload's kills, oldest first. One without a setup gets that of its neighbors."""
-    # `by_setup` gives the setups, and the kills of each, newest first.
-    for setup, of_setup in reversed([*by_setup(kills)]):
-        for kill in reversed(of_setup):
-            is_known = kill.revision.setup or not setup.setup
-            yield kill if is_known else replace(kill, revision=_with_setup(kill.revision, setup))
+def list_in_order(kills: Iterable[WorkloadAssessment]) -> list[WorkloadAssessment]:
+    """List a workload's kills, oldest first. One without a setup gets that of the next kill."""
+    newest_first, later = [], UNKNOWN
+    for _, of_setup in by_setup(kills):
+        for kill in of_setup:
+            later = _with_setup(kill.revision, later)
+            newest_first.append(replace(kill, revision=later))
+    return newest_first[::-1]
 
 
 def rank(tracked: TrackedFinding, present: Revision) -> tuple[Standing, float]:
@@ -200,7 +203,12 @@ def list_worst(findings: Sequence[TrackedFinding], present: Revision) -> list[Tr
     return [*{tracked.key: tracked for tracked in ranked}.values()]
 
 
-def _track(finding: Finding) -> TrackedFinding:
+def _rank_by_urgency(tracked: TrackedFinding, finding: Finding) -> tuple[bool, ...]:
+    may_spare = tracked.is_failure or tracked.is_unclean_exit
+    return not tracked.is_settled, may_spare, finding.assessment.has_lost_data
+
+
+def _track(finding: Finding, *, is_listed: bool) -> TrackedFinding:
     kill = finding.assessment
     fate = _FATES[Standing.MAY_BE_CHANCE if finding.may_be_chance else Standing.OPEN]
     return TrackedFinding(
@@ -210,6 +218,7 @@ def _track(finding: Finding) -> TrackedFinding:
         kill_id=kill.kill_id,
         is_failure=finding.weakness is None,
         is_unclean_exit=finding.is_unclean_exit,
+        is_listed=is_listed,
         may_be_withdrawn=finding.may_be_withdrawn,
         revision=kill.revision,
         fates=[fate, fate, _UNCONFIRMED],

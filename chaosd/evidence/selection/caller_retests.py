@@ -75,10 +75,11 @@ class CallerRetests(Struct, frozen=True):
 
     def is_retest_due(self, caller: str, release: Revision) -> bool:
         """Whether a caller with an open stay may meet a freeze again, with the release it runs."""
-        retest, stays = self.retest(caller), self.stuck.of_caller(caller, Standing.OPEN)
-        is_released = all(stay.is_other_release(release) for stay in stays)
-        return retest is CallerRetest.GRANTED or (
-            retest is CallerRetest.NEEDS_RELEASE and is_released
+        if (retest := self.retest(caller)) is not CallerRetest.NEEDS_RELEASE:
+            return retest is CallerRetest.GRANTED
+        stays = self.stuck.list_all_of(caller)
+        return all(
+            stay.is_other_release(release) for stay in stays if self.stuck.judge(stay).needs_fix
         )
 
     def may_skip_queue(self, backend: str) -> bool:

@@ -75,7 +75,9 @@ class Failure(Struct, frozen=True, gc=False):
 
     def may_be_fixed_in(self, revision: Revision) -> bool:
         """Whether the workload has changed enough to meet this failure again."""
-        if self.tracked and self.tracked.standing_in(revision) is not Standing.OPEN:
+        standing = self.tracked.standing_in(revision) if self.tracked else Standing.OPEN
+        # A change alone is judged below. The report may only assume which setup has failed.
+        if standing not in (Standing.OPEN, Standing.UNCONFIRMED):
             return True
         is_released = self.awaits_release and has_new_release(self.revision, revision)
         return is_released or has_new_setup(self.revision, revision)

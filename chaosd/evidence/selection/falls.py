@@ -83,15 +83,20 @@ def _find_in_series(
 ) -> Iterator[tuple[str, Fall]]:
     """Yield each victim that one series spares, with the fall. ``kills`` are newest first."""
     # Only those who fell in a victim's last kill spare it, so a harmless retest ends the sparing.
-    last_kills = {kill.workload: kill for kill in reversed(kills)}
-    for victim, last in last_kills.items():
+    for age, last in enumerate(kills):
+        # But the last kill of an earlier release counts again after a rollback.
+        newer = [kill for kill in kills[:age] if kill.workload == last.workload]
+        if not all(has_new_release(last.revision, kill.revision) for kill in newer):
+            continue
         for hurt in _list_hurt(last):
-            bystander = hurt.workload
-            unchanged = _since_last_change(kills, bystander)
-            counted = [kill for kill in unchanged if not is_forgiven(bystander, kill)]
-            falls = _find_weakness(counted, bystander)
+            unchanged = _since_last_change(kills[age:] if newer else kills, hurt.workload)
+            counted = [kill for kill in unchanged if not is_forgiven(hurt.workload, kill)]
+            falls = _find_weakness(counted, hurt.workload)
             if falls and last.bystander_evidence and last in counted:
-                yield victim, _build_fall(last, last.bystander_evidence, falls, counted, zone)
+                fall = _build_fall(last, last.bystander_evidence, falls, counted, zone)
+                if newer:  # it spares no other release
+                    fall = replace(fall, of_victim=replace(fall.of_victim, is_retested=False))
+                yield last.workload, fall
 
 
 def _since_last_change(kills: Sequence[PastKill], bystander: str) -> Iterator[PastKill]:

@@ -191,7 +191,6 @@ def _summarize_result(
     """Summarize what a kill showed of one workload."""
     # Only a workload that didn't recover is forgiven.
     outcome = Outcome.FAILED if assessed.is_forgiven else assessed.outcome
-    # A client that stayed on a frozen pod needs the fix itself, so that is no finding here.
     failure, unclean_exit = failure_of(kill, assessed, zone), unclean_exit_of(assessed, zone)
     has_harm = bool(failure or unclean_exit or assessed.is_forgiven)
     return PastKill(

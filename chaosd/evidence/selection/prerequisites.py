@@ -104,7 +104,7 @@ def _explain_unfixed_failure(
     ``last`` is its newest pass, and ``kills`` are all that still count.
     """
     unsettled = (standings or Standings()).judge(kills, withdrawals)
-    of_kind = [tracked for tracked in unsettled.findings if tracked.kind is last.kind]
+    of_kind = [it for it in unsettled.findings if it.kind is last.kind and it.is_listed]
     failures = [tracked for tracked in of_kind if tracked.is_failure]
     worst = min((tracked.standing_in(revision) for tracked in failures), default=Standing.ABSENT)
     # A partial drain moves one pod of a workload, where a full one may take several.

@@ -94,7 +94,7 @@ def list_retests(findings: Sequence[TrackedFinding], present: Revision) -> Retes
     """List the retests that are worth a place at the head of the queue, in this revision."""
     retests = (
         (tracked.kind, reason)
-        for tracked in list_worst(findings, present)
+        for tracked in list_worst([it for it in findings if it.is_listed], present)
         for reason in _list_reasons(tracked, present)
     )
     return tuple(dict.fromkeys(retests))

@@ -3,9 +3,11 @@
 from msgspec.structs import replace
 
 from chaosd.evidence.fleet.report import Running, judge_workloads
+from chaosd.evidence.fleet.standing import Standing
 from chaosd.evidence.past_freeze import summarize_freeze
 from chaosd.evidence.selection.caller_retests import CallerRetest, CallerRetests
 from chaosd.evidence.selection.past_kills import summarize_kill
+from chaosd.evidence.selection.prerequisites import unearned_reasons
 from chaosd.evidence.stuck_callers import StuckCallers
 from chaosd.history.old_records import upgrade_kill
 from chaosd.ledger.callers import Conduct, RealCallers
@@ -21,6 +23,7 @@ from tests.evidence.kills import API, NOW, OLD, WEB
 from tests.evidence.sparing import open_failures
 from tests.evidence.stuck import FRONTEND, GRPC, LETS_GO, SENDS, WAITS, froze
 from tests.outputs.rendering import shown
+from tests.support.scenes.scene import policy
 from tests.support.tables import named_rows
 
 STUCK = froze(9, SENDS), froze(8, WAITS, workload=API)
@@ -168,11 +171,41 @@ def test_a_rollback_of_the_caller_brings_its_stays_back():
     assert not callers.is_retest_due(FRONTEND, Revision("1"))
 
 
-@named_rows("later", {"it stayed": froze(1, SENDS), "a restart": froze(1, were_freed=True)})
+@named_rows(
+    "later",
+    {
+        "it stayed": froze(1, SENDS),
+        "a restart": froze(1, were_freed=True),
+        "the same release let go": froze(1, replace(LETS_GO, release="1")),
+    },
+)
 def test_a_rollback_of_the_backend_brings_its_stays_back(later):
     kills = STUCK[0], replace(later, revision=Revision("4", "bbbb"))
     assert entry(fleet(*kills), WEB).stuck_callers == (FRONTEND,)
     assert CallerRetests(retests(*kills).stuck.in_revisions({WEB: OLD})).sparing(WEB, OLD)
+
+
+def test_a_release_that_has_stayed_gets_no_retest_after_another():
+    stuck = retests(STUCK[0], froze(3, LETS_GO), froze(2, replace(SENDS, release="3"))).stuck
+    for release, is_due in ((Revision("1"), False), (Revision("4"), True)):
+        callers = CallerRetests(stuck.in_revisions({FRONTEND: release}))
+        assert callers.is_retest_due(FRONTEND, release) is is_due
+
+
+def test_a_fix_can_be_confirmed_again_after_a_rollback():
+    kills = STUCK[0], froze(3, LETS_GO), froze(2, replace(LETS_GO, release="1"))
+    assert (
+        not retests(*kills)
+        .stuck.in_revisions({FRONTEND: Revision("1")})
+        .of_caller(FRONTEND, Standing.OPEN)
+    )
+
+
+def test_harm_that_the_report_does_not_list_holds_up_no_harsher_kill():
+    kills = froze(2, replace(SENDS, workload=None)), froze(1, LETS_GO)
+    past = [summary for each in kills for summary in summarize_kill(each)]
+    assert open_failures(kills[:1])
+    assert not unearned_reasons(policy(after=("freeze",)), past, OLD, NOW, is_asked=True)
 
 
 def test_a_witness_confirms_the_fix_of_a_caller_that_redials():

@@ -266,3 +266,20 @@ def test_a_retest_that_has_to_be_repeated_confirms_no_fix_but_the_repeat_does(st
         "passed",
         [("dropsConnections", "4")],
     )
+
+
+def test_a_failure_without_a_setup_is_not_taken_for_that_of_another_kill():
+    (passed, failed), revision, _ = play("pass setup fail")
+    kills = [passed, replace(failed, revision=Revision())]
+    assert judge_workloads(Running({WEB: revision}), kills, NOW).workloads[0].status == "needsFix"
+    assert open_failures(kills, revision)
+    (failed, blind), revision, _ = play("fail blind setup")
+    assert open_failures([replace(failed, revision=Revision()), blind], revision)
+
+
+def test_many_weaknesses_push_out_no_failure():
+    kills, revision, _ = play("crash")
+    for number in range(10, 220):
+        at, setup = NOW - timedelta(minutes=number), Revision("", f"other {number}")
+        kills.append(replace(KILLS["weak"], id=setup.setup, at=at, revision=setup))
+    assert open_failures(kills, revision)
