@@ -39,6 +39,8 @@ from chaosd.daemon.wiring import Connection
 from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.fleet.recent_assessments import RecentAssessments
 from chaosd.evidence.fleet.report import Evidence
+from chaosd.evidence.past_freeze import summarize_freeze
+from chaosd.evidence.stuck_callers import StuckCallers
 from chaosd.evidence.wording.history_answer import JudgedAnswer, judge_kills
 from chaosd.findings import Risks
 from chaosd.history.answer import Question, read_known
@@ -53,6 +55,7 @@ from chaosd.kill.survey import is_idle
 from chaosd.ledger.ledger import UNKNOWN, Ledger, Revision
 from chaosd.outputs.pages.agenda import Agenda, PolicyAgenda
 from chaosd.outputs.pages.matrix import Selection, select_evidence
+from chaosd.outputs.pages.sequel import FollowUp
 from chaosd.outputs.pages.story import Story, story_of_intent, story_of_kill
 from chaosd.outputs.status import KillView, PolicyNow, Status, current_status, kills
 from chaosd.risks.evidence import read_evidence
@@ -183,26 +186,28 @@ class Api:
             raise HTTPException(HTTPStatus.NOT_FOUND, " ".join([_NO_SUCH_KILL, *gaps[:3]]))
         return story_of_kill(kill, now)
 
-    def follow_up(self, story: Story) -> dict[str, Progress]:
+    def follow_up(self, story: Story) -> FollowUp:
         """What has become of a kill's workloads, by all their kills and their present setups."""
         now, ledger = self.now, self._ledger_or_empty()
         workloads = set(story.kill.workloads if story.kill else ())
+        to_fix = {name for fix in story.fixes for name in (fix.workload, fix.caller) if name}
         with self._exclusive_connection() as connection:
             known = read_known(connection.history, ledger, now, self.zone, workloads).all()
-            assessments = RecentAssessments(
-                (it for it in known if workloads & {*it.workloads}), now
-            )
+            kills = [kill for kill in known if workloads & {*kill.workloads}]
             reads = ClusterClient(connection.api)
             setups: dict[str, Revision] = {}
-            for key in {WorkloadKey.parse(fix.workload) for fix in story.fixes}:
+            for key in map(WorkloadKey.parse, to_fix):
                 with suppress(Forbidden):
                     if key.namespace and (members := read_workload(reads, key)):
                         setups[str(key)] = revision_of(members.workload)
-        return {
+        assessments = RecentAssessments(kills, now)
+        progress = {
             name: Progress(assessments[name], setups.get(name, UNKNOWN), ledger.withdrawals(name))
             for name in sorted(workloads)
             if name in assessments
         }
+        stuck = StuckCallers(filter(None, map(summarize_freeze, kills)))
+        return FollowUp(progress, stuck.in_revisions(setups))
 
     def last_stored_kill(self) -> Story | None:
         """The newest kill of the history; None if there is none, or it can't be read at once."""

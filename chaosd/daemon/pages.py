@@ -35,7 +35,6 @@ from chaosd.daemon.queries import (
 )
 from chaosd.daemon.workloads_page import WorkloadsPage
 from chaosd.evidence.completeness import kills_being_measured
-from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.result import KillResult
 from chaosd.evidence.wording.history_text import describe_answer
 from chaosd.history.answer import Answer, Place, newest_kills
@@ -51,7 +50,7 @@ from chaosd.outputs.pages.calendar import MONTHS, add_months, twelve_months
 from chaosd.outputs.pages.manual import render_manual
 from chaosd.outputs.pages.matrix import Selection
 from chaosd.outputs.pages.recent import describe_recent, recently_killed
-from chaosd.outputs.pages.sequel import Sequel
+from chaosd.outputs.pages.sequel import FollowUp, Sequel
 from chaosd.outputs.pages.story import Story
 from chaosd.outputs.status import current_status
 from chaosd.text import as_sentence
@@ -130,12 +129,12 @@ class Pages:
         }
         return self._render("kill.html", "../", fields)
 
-    def _follow_up(self, story: Story) -> dict[str, Progress]:
+    def _follow_up(self, story: Story) -> FollowUp:
         """Only a final page reads the history, because the others are fetched again and again."""
         if story.kill and story.is_final:
             with suppress(HTTPException):  # the result must show without the API server too
                 return self._api.follow_up(story)
-        return {}
+        return FollowUp()
 
     def _risks(self, request: Request) -> Response:
         query = read_query(RisksQuery, request.query_params)

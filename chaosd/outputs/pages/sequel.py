@@ -2,11 +2,12 @@
 
 from collections.abc import Mapping
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from chaosd.evidence.fixes.fix_list import Fix, name_problem
 from chaosd.evidence.fleet.progress import Progress
 from chaosd.evidence.fleet.standing import Standing
+from chaosd.evidence.stuck_callers import StuckCallers
 from chaosd.ledger.shown import weakness_key
 from chaosd.outputs.pages.recent import describe_fixed
 from chaosd.outputs.pages.story import Story
@@ -19,6 +20,13 @@ class FixNews(Struct, frozen=True):
     retest: str | None = None
 
 
+class FollowUp(Struct, frozen=True):
+    """What has become of a kill's workloads until now, and of the callers that stayed on them."""
+
+    progress: Mapping[str, Progress] = {}
+    stuck: StuckCallers = field(default_factory=StuckCallers)
+
+
 class Sequel(Struct, frozen=True):
     """``confirmed`` are sentences about earlier problems. ``fixes`` are about this kill's own."""
 
@@ -26,20 +34,30 @@ class Sequel(Struct, frozen=True):
     fixes: dict[Fix, FixNews]
 
     @classmethod
-    def of(cls, story: Story, progress: Mapping[str, Progress]) -> Sequel:
-        """Compare a kill with the ``progress`` of each of its workloads until now."""
+    def of(cls, story: Story, since: FollowUp) -> Sequel:
+        """Compare a kill with what has happened since."""
         confirmed = [
             describe_fixed(fixed, workload)
-            for workload, of_workload in progress.items()
-            for fixed in of_workload.fixed
+            for workload, progress in since.progress.items()
+            for fixed in progress.fixed
             if fixed.kill == story.id
         ]
-        # What a caller must change doesn't show in the progress of the victim.
-        own = (fix for fix in story.fixes if fix.workload in progress and not fix.caller)
-        fixes = {
-            fix: news for fix in own if (news := _find_news(fix, story, progress[fix.workload]))
-        }
-        return cls(confirmed, fixes)
+        fixes: dict[Fix, FixNews | None] = {}
+        for fix in story.fixes:
+            if fix.caller:
+                fixes[fix] = _find_news_of_caller(fix, since.stuck)
+            elif fix.workload in since.progress:
+                fixes[fix] = _find_news(fix, story, since.progress[fix.workload])
+        return cls(confirmed, {fix: news for fix, news in fixes.items() if news})
+
+
+def _find_news_of_caller(fix: Fix, stuck: StuckCallers) -> FixNews | None:
+    """Say whether a later freeze has shown that a stuck caller lets go; None if none has."""
+    for stay in stuck.at_backend(fix.workload, Standing.FIXED):
+        if stay.caller == fix.caller and stay.confirmed_by:
+            sentence = f"The fix is in: {stay.caller} disconnected in time in a later freeze."
+            return FixNews(sentence, stay.confirmed_by.id)
+    return None
 
 
 def _find_news(fix: Fix, story: Story, progress: Progress) -> FixNews | None:
