@@ -37,7 +37,7 @@ class ProxyDoubts:
         for revision, proxied in kills:
             if proxied is None:
                 continue
-            setup = replace(revision, release="")
+            setup = replace(revision, release="", template_hash="")
             if proxied.container:
                 self._proxies[setup] = proxied.container
             # Only these two are proof: the request was answered, or it failed, while the
