@@ -171,7 +171,6 @@ class Selection:
             state = self._states[policy.name, namespace.name]
             if is_built_in:
                 reasons = rules.reasons(workload, state)
-                reasons += template_reasons(rules.scope, workload, self._services.may_select)
             else:  # only its metadata was read
                 reasons = rules.key_reasons(workload, state, pods_opted_in=False)
             if not any(map(is_never_meant, reasons)) and (preview := self._preview_of(policy)):
@@ -179,7 +178,10 @@ class Selection:
                 reasons += (*preview.screen(candidate), *preview.stops)
             elif not has_permanent(reasons):
                 raise CallFailed("earlier kills can't be read")
-            objections = self._sort(policy, reasons, workload if is_built_in else None)
+            is_meant = is_built_in and not any(map(_is_for_later_or_others, reasons))
+            if is_meant:
+                reasons += template_reasons(rules.scope, workload, self._services.may_select)
+            objections = self._sort(policy, reasons, workload if is_meant else None)
             takers += not objections.lasting and policy.dry_run == self._is_dry_run
             if not objections.lasting and (objections.waits_for or _may_keep_data(workload)):
                 self._doubtful.add(str(workload.key))
@@ -278,7 +280,7 @@ class Selection:
         if any(map(is_never_meant, candidate.reasons)):
             return self._sort(policy, candidate.reasons, None)
         reasons = (*preview.screen(candidate), *preview.stops)
-        if any(reason.code is Code.NOT_EARNED for reason in reasons):  # as most of a fleet may be
+        if any(map(_is_for_later_or_others, reasons)):
             return self._sort(policy, reasons, None)
         examined = preview.examine_best(candidate)
         reasons += examined.reasons
@@ -313,6 +315,11 @@ class Selection:
                 yield Round(
                     policy.name, kind, count, round(kills, 2), days, policy.dry_run, untaken
                 )
+
+
+def _is_for_later_or_others(reason: Reason) -> bool:
+    """Whether a policy's further checks aren't worth their cost. It may hold for most services."""
+    return reason.code is Code.NOT_EARNED or is_never_meant(reason)
 
 
 def _stays_unready(members: WorkloadPods, now: datetime, deadline: timedelta) -> bool:
