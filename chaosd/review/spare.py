@@ -150,6 +150,8 @@ def _read_bystander(pod_target: Target, scope: Scope, fall: Fall) -> Revision | 
 
 def _explain_fall(victim: str, fall: Fall) -> str:
     seen = f"{fall.bystander} {fall.of_bystander.summary}, and would probably fail again"
+    if fall.advice:
+        return f"{seen}. Run chaosd forgive {victim}. Next: {fall.advice}"
     would_see_fix = fall.of_bystander.awaits_release
     step = f"Fix {fall.bystander}, {'or' if would_see_fix else 'then'} run"
     return f"{seen}. {step} chaosd forgive {victim}"

@@ -12,6 +12,7 @@ from chaosd.daemon.explain import explain
 from chaosd.kill.survey import survey
 from chaosd.ledger.rules import note_forgiven
 from chaosd.ledger.shown import Bystanders, Hurt, Shown
+from chaosd.ledger.traffic import Counted, OtherServices
 from chaosd.measure.aftermath.bystanders import with_owners
 from chaosd.reasons import Code
 from chaosd.sandbox.cluster import Cluster
@@ -79,6 +80,27 @@ def test_the_daemon_explain_and_the_forecast_agree() -> None:
     read = connected.previews().read
     surveyed = survey(Scope(scene.configuration, shop.policy, scene.now()), pods, read)
     assert (surveyed.selected, surveyed.counts["hurtsOthers"]) == (0, 1)
+
+
+def test_explain_asks_for_a_page_and_not_for_a_fix_of_a_caller_that_only_had_errors() -> None:
+    shop = Shop()
+    fall = Hurt(TILL, calm=86_400, errors=42, is_specific=True)
+    counts = Shown(
+        bystanders=Bystanders(1, (fall,), counted=6, counted_seconds=100),
+        traffic={on.WEB: Counted(pods=3, others=OtherServices(1, 42))},
+    )
+    for _ in range(3):
+        intent = shop.process.attempt().intent
+        assert intent
+        shop.scene.run(90)
+        shop.process.context.showed(intent.id, counts)
+    scene = shop.scene
+    explained = explain(
+        on.WEB, shop.connection, scene.configuration, scene.ledger(), {"web": ()}, {}
+    )
+    (reason,) = explained.policies[0].workloads[0].reasons
+    assert (reason.code, "Fix" in reason.detail) == (Code.HURTS_OTHERS, False)
+    assert f"chaosd forgive {on.WEB}. Next: name a page that its callers" in reason.detail
 
 
 @pytest.mark.parametrize(

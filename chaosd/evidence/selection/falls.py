@@ -23,7 +23,7 @@ from chaosd.evidence.cascades import MAX_KILLS, BystanderEvidence, Falls, Series
 from chaosd.evidence.selection.failure import Failure
 from chaosd.evidence.selection.past_kills import PastKill
 from chaosd.evidence.weakness_table import FixPlace
-from chaosd.evidence.wording.findings.bystanders import describe_symptom
+from chaosd.evidence.wording.findings.bystanders import describe_symptom, has_only_errors
 from chaosd.history.revision import has_new_release, has_new_setup
 from chaosd.ledger.ledger import UNKNOWN, Revision
 from chaosd.ledger.shown import Hurt
@@ -42,6 +42,8 @@ class Fall(Struct, frozen=True):
     bystander: str
     of_victim: Failure
     of_bystander: Failure
+    advice: str | None = None
+    """The next step if only the bystander's requests failed. The victim may have failed them."""
 
 
 type FallsByVictim = Mapping[str, Sequence[Fall]]
@@ -143,7 +145,8 @@ def _build_fall(
 
     of_victim = build_failure([kill.revision for kill in sparing])
     of_bystander = build_failure([_revision_in(kill, bystander) for kill in sparing])
-    return Fall(bystander, of_victim, of_bystander)
+    advice = beside.advice if all(map(has_only_errors, falls.hurt)) else None
+    return Fall(bystander, of_victim, of_bystander, advice)
 
 
 def _list_hurt(kill: PastKill) -> Sequence[Hurt]:
