@@ -118,6 +118,12 @@ class Judgement(Struct, frozen=True, rename="camel"):
         return self.is_service and self.status is ServiceStatus.UNTESTED
 
     @property
+    def suspected_of(self) -> list[str]:
+        """Sentences on the errors of other Services that came with its evictions, if any did."""
+        suspicions = filter(None, (tally.suspicion for tally in self.by_action))
+        return [sentence for suspicion in suspicions for sentence in suspicion.sentences]
+
+    @property
     def has_old_loss(self) -> bool:
         """Whether the workload lost data before a change, and no kill has confirmed a fix."""
         return any(cause.code == LOSES_DATA for cause in self.to_retest)

@@ -33,6 +33,7 @@ _WEEK = timedelta(weeks=1)
 _PASSED = "Passed, but not fully tested"
 _RECOVERED = "Good so far, but not passed yet"
 _SPARED = {spared: spared.phrase for spared in Spared}
+_SUSPECTS = {"suspects": f"in whose evictions other Services had errors (set {CHECK_PATH})"}
 _STAND_IN = {ServiceStatus.RECOVERED: "without a test of a real page"}
 
 
@@ -127,6 +128,8 @@ class Overview(Struct, frozen=True, rename="camel"):
     """The services with that status, as at most one group."""
     path_command: str | None = None
     """A command that names a page to test for one of the ``recovered`` services."""
+    suspects: tuple[Group, ...] = ()
+    """The services that may have caused errors of others, whatever their status, as one group."""
 
     @property
     def obstacles(self) -> list[tuple[str, tuple[Group, ...]]]:
@@ -140,8 +143,12 @@ class Overview(Struct, frozen=True, rename="camel"):
 
     @property
     def groups(self) -> list[tuple[str, tuple[Group, ...]]]:
-        """The recoveries, the passes with a blind spot, and then the obstacles."""
-        headings = ((_RECOVERED, self.recovered), (_PASSED, self.blind_spots))
+        """The suspects, the recoveries, the passes with a blind spot, and then the obstacles."""
+        headings = (
+            ("Suspects", self.suspects),
+            (_RECOVERED, self.recovered),
+            (_PASSED, self.blind_spots),
+        )
         return [(heading, groups) for heading, groups in headings if groups] + self.obstacles
 
     @property
@@ -221,6 +228,7 @@ def build_overview(
     return Overview(
         recovered=_group(((service.status, service) for service in recovered), _STAND_IN),
         path_command=next(filter(None, commands), None),
+        suspects=_group((("suspects", it) for it in services if it.suspected_of), _SUSPECTS),
         counts=counts,
         causes=group_by_cause(services),
         unjudged=_group(unjudged, PHRASES),

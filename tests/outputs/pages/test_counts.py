@@ -72,6 +72,7 @@ def test_the_fleets_have_every_kind_of_count() -> None:
 def test_no_two_groups_can_have_the_same_name() -> None:
     causes = WEAKNESSES.keys() - {PROBE_FAILED}  # only a kill's own page lists that
     names = [*causes, *PHRASES, "fixed", "risks", "oldLosses", "witnesses", "recovered"]
+    names.append("suspects")
     assert [name for name, count in Counter(names).items() if count > 1] == []
 
 
