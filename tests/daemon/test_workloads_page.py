@@ -1,6 +1,7 @@
 """The page "Workloads" on a cluster: where owners come from, and what is kept between views."""
 
 from collections.abc import Iterator
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
@@ -51,7 +52,7 @@ class Viewer:
         return {row.workload: row.owner for row in self.matrix(query).rows}
 
     def record_kill(self, workload: str) -> None:
-        intent = over(START, workload)
+        intent = over(START - timedelta(hours=1), workload)  # no measurement is awaited
         document = self._connection.ledger.read()
         assert document is not None
         ledger = replace(store.decode(document.text), outcomes={intent.id: intent})
