@@ -310,7 +310,8 @@ def _explain(history: Answer, api: Api) -> dict[str, Any]:
     why = ""
     for target in targets:
         try:
-            return {"explanation": api.explain(ExplainQuery(target))}
+            explanation = api.explain(ExplainQuery(target))
+            return {"explanation": explanation, "is_unknown": api.status().can_kill is None}
         except HTTPException as error:
             if error.status_code not in _NAME_ERRORS:
                 raise

@@ -14,6 +14,7 @@ PAGES = ("/", "/policies", "/policies/web", "/calendar", "/why?target=shop/web",
 DENIALS = (
     *("Nothing can be killed", "can't kill", "None until", "None while", "Nothing is under way"),
     *("No leader", "nothing is killed", "did not touch", "No kill is on record for the last"),
+    "Can't kill now",
 )
 
 
