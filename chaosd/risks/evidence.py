@@ -1,6 +1,7 @@
 """Reads the evidence about workloads: the workloads, their kills and the nightly findings."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
 from functools import partial
 
 from msgspec import structs
@@ -8,12 +9,16 @@ from msgspec import structs
 from chaosd.api_client.api import Api
 from chaosd.api_client.documents import RISKS_NAME, HistoryDocument
 from chaosd.config.model import Configuration
+from chaosd.evidence.assessment import assess
+from chaosd.evidence.completeness import kills_being_measured
 from chaosd.evidence.fixes.patches import with_note
 from chaosd.evidence.fleet.report import Evidence, Running, judge_workloads
 from chaosd.evidence.outcome import EVIDENCE_SPAN
 from chaosd.evidence.placebo import describe_placebos
+from chaosd.evidence.result import KillResult, result_of_kill
 from chaosd.findings import Risks
 from chaosd.history.answer import KnownKills, Place, read_known
+from chaosd.history.records import Kill
 from chaosd.history.related import read_related
 from chaosd.history.store import HistoryStore
 from chaosd.k8s.meta import WorkloadKey
@@ -80,7 +85,7 @@ def read_evidence(
     del night  # it names most workloads once for each rule
     evidence = judge_workloads(
         running,
-        known.all(),  # this also finds the gaps
+        _without_pending(known.all(), ledger, now),  # this also finds the gaps
         now,
         since=known.begins if known.begins and known.begins > now - EVIDENCE_SPAN else None,
         find_owners=partial(services.owners.find, noted_kinds=KINDS),
@@ -90,6 +95,16 @@ def read_evidence(
         answered = services.selection.with_next_tests(evidence.workloads, is_named=bool(about))
         evidence = evidence.only(answered)
     return _with_limits(evidence, services, known, ledger)
+
+
+def _without_pending(kills: Iterable[Kill], ledger: Ledger, now: datetime) -> Iterator[Kill]:
+    """Leave out the kills whose result is still to come, which would count as not measured."""
+    measuring = kills_being_measured(ledger, now)
+    for kill in kills:
+        is_awaited = kill.verdict and kill.id in measuring
+        result = result_of_kill(kill, assess(kill), is_measuring=True) if is_awaited else None
+        if result is not KillResult.PENDING:
+            yield kill
 
 
 def _with_limits(

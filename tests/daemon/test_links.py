@@ -71,6 +71,7 @@ def test_a_node_is_followed_to_its_result(tmp_path: Path, action: str) -> None:
         kill, home = read_kill_and_home(daemon)
         assert "PENDING" in kill
         assert "not measured" not in f"{kill} {home}".lower()
+        assert daemon.json("workloads")["overview"]["counts"]["unjudged"] == 0
 
         daemon.until(lambda: daemon.json("kills")["kills"][0]["complete"])
         kill, _ = read_kill_and_home(daemon)
