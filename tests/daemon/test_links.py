@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from chaosd.sandbox.cluster import Cluster
 from tests.daemon.links import crawl
+from tests.daemon.reading import Page
 from tests.daemon.served import Served, served
 from tests.evidence.every_kill import KILLS
 from tests.support import scenarios
@@ -91,6 +92,17 @@ def test_no_link_of_any_kind_of_kill_leads_nowhere(tmp_path: Path) -> None:
     assert broken == []
     assert sum(address.startswith("/kills/") for address in pages) > 40
     assert "/docs/fixes.md" in pages
+
+
+def test_a_backend_whose_caller_got_stuck_has_not_failed(tmp_path: Path) -> None:
+    with served(tmp_path, "policies: []") as daemon:
+        daemon.ready()
+        now = daemon.clock.advance(timedelta(hours=1).total_seconds())
+        daemon.daemon.connection.history.record([KILLS["caller keeps sending"]], now, pytest.fail)
+        words = Page(daemon.html("/workloads", target="shop/Deployment/web")).words
+    assert words.count("a caller got stuck in 1 of 1") == 2
+    assert "failed 1 of 1" not in words
+    assert "gRPC calls" not in words
 
 
 def test_the_manual_is_served_and_no_other_file(tmp_path: Path) -> None:
