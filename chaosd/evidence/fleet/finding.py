@@ -113,7 +113,7 @@ class Finding(Struct, frozen=True, dict=True):
     @cached_property
     def key(self) -> Hashable:
         """Equal for findings of the same problem, which the report lists only once."""
-        return self.weakness.key if self.weakness else (self.sort, self.explained_by)
+        return self.weakness.key if self.weakness else (self.sort, *sorted(self.explained_by))
 
     @cached_property
     def likeness(self) -> Hashable:

@@ -18,6 +18,7 @@ The report, sparing, a policy's ``after`` and the queue of retests all read thes
 from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 from enum import IntEnum, auto
+from sys import intern
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -80,8 +81,8 @@ _UNCONFIRMED = _FATES[Standing.UNCONFIRMED]
 class TrackedFinding(Struct, kw_only=True, gc=False):
     """What later kills have made of one finding. It is small, so that the daemon can keep it."""
 
-    key: int
-    """The hash of ``Finding.key``, which is equal for findings of the same problem."""
+    key: str
+    """``Finding.key`` as text, which is equal for findings of the same problem."""
     kind: FailureKind
     at: datetime
     kill_id: str | None
@@ -212,7 +213,7 @@ def _track(finding: Finding, *, is_listed: bool) -> TrackedFinding:
     kill = finding.assessment
     fate = _FATES[Standing.MAY_BE_CHANCE if finding.may_be_chance else Standing.OPEN]
     return TrackedFinding(
-        key=hash(finding.key),
+        key=intern(str(finding.key)),
         kind=kill.kind,
         at=kill.at,
         kill_id=kill.kill_id,

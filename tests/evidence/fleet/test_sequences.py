@@ -15,7 +15,7 @@ from chaosd.ledger.failure_kind import FailureKind
 from chaosd.ledger.ledger import Revision, workload_hash
 from chaosd.review.spare import Sparing
 from chaosd.victims.target import Scope
-from tests.evidence.fleet.test_one_judgement import CRASH, KILLS
+from tests.evidence.fleet.words import CRASH, KILLS
 from tests.evidence.kills import NOW, WEB
 from tests.support.scenes.scene import configured, policy
 
