@@ -260,9 +260,7 @@ def _explain_late_recovery(seen: str, healed: float, deadline: float) -> str:
     """Say how late a recovery was. After a drain, ``healed`` is the time of the last workload."""
     clauses = []
     if healed > deadline:  # the test of a disruption budget can fail before its deadline
-        clauses.append(
-            f"it was Ready again within {ceil(healed)} s, and the deadline was {deadline:.0f} s"
-        )
+        clauses.append(f"it took up to {ceil(healed)} s, and the deadline was {deadline:.0f} s")
     if seen:  # it is in the present tense, as in "has not rebooted", and no longer true
         clauses.append(f'before its late recovery, chaosd last saw "{seen}"')
     return "; ".join(clauses)

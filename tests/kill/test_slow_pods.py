@@ -91,5 +91,5 @@ def test_a_late_recovery_states_its_time_and_the_deadline(is_away):
         scene.process("b", without=("plan",))
     scene.run(70)
     assert re.search(
-        r"Ready again within 15[0-3] s, and the deadline was 100 s", tell_intent(only(scene)).cost
+        r"it took up to 15[0-3] s, and the deadline was 100 s", tell_intent(only(scene)).cost
     )
