@@ -226,6 +226,7 @@ ANOTHER_DEPLOYMENT = "try another Deployment"
 _INSTALL = "install chaosd to test it (docs/databases.md)"
 _ASK_OWNER = "ask its owner whether that is still needed"
 _FIX_OR_FORGIVE = "fix what the kill showed. If chaosd still waits then, run `chaosd forgive`"
+_CHANGE_OR_CONSENT = "make that change, or give that consent"
 _WHEN_READY = "try again when all its pods are Ready: kubectl get pods -n {namespace}"
 _NOT_SELECTED = "isn't selected by the policy"
 _TOO_SOON = "it is too soon for another kill ({})"
@@ -534,6 +535,7 @@ class Code(OpenEnum):
         clause="it has not opted in ({})",
         predicate="hasn't opted in",
         step="ask its owner to add the opt-in label",
+        way_out="add the opt-in label to the workload",
         lasts=Lasts.UNTIL_FIXED,
         spared=Spared.NOT_OPTED_IN,
         is_never_meant=True,
@@ -547,6 +549,7 @@ class Code(OpenEnum):
         predicate="is opted out or paused",
         step="ask its owner whether that label or annotation is still needed",
         try_step=_ASK_OWNER,
+        way_out="remove that label or annotation, if it is no longer needed",
         lasts=Lasts.UNTIL_FIXED,
         spared=Spared.VETOED,
         meanings={
@@ -560,6 +563,7 @@ class Code(OpenEnum):
         predicate="has an owner who excludes this action",
         step="ask its owner to add the action to chaosd.io/actions",
         try_step=_ASK_OWNER,
+        way_out="add the action to chaosd.io/actions",
         lasts=Lasts.UNTIL_FIXED,
         spared=Spared.ACTION_NOT_ACCEPTED,
         meanings={
@@ -1053,6 +1057,7 @@ class Code(OpenEnum):
         code="outageNotAllowed",
         predicate="has no consent to an outage",
         step="ask the workload's owner for that consent",
+        way_out=_CHANGE_OR_CONSENT,
         lasts=Lasts.IF_AT_REST,
         spared=Spared.OUTAGE,
         meanings={
@@ -1072,6 +1077,7 @@ class Code(OpenEnum):
         code="jobLossNotAllowed",
         predicate="could lose jobs",
         step="ask its owner for that consent (docs/databases.md#workers)",
+        way_out=_CHANGE_OR_CONSENT,
         lasts=Lasts.UNTIL_FIXED,
         spared=Spared.NO_CONSENT,
         meanings={
@@ -1217,6 +1223,7 @@ class Code(OpenEnum):
         code="dataLossNotAllowed",
         predicate="could lose data",
         step="ask the workload's owner for that consent (docs/databases.md#consent)",
+        way_out=_CHANGE_OR_CONSENT,
         lasts=Lasts.UNTIL_FIXED,
         spared=Spared.NO_CONSENT,
         meanings={

@@ -60,6 +60,7 @@ def test_the_owner_is_notified_once_whoever_leads(tmp_path: Path) -> None:
         (post,) = posts
         headline = f"NOT RECOVERED  {bad.workload}, eviction of web-1"
         assert post["title"] == f"chaosd in test <b>eu</b>: {headline}"
+        assert f"About {bad.workload}:\nNext test: " in post["message"]
         failed = result.daemon.said("a message could not be sent")
         assert {(line["to"], line["level"]) for line in failed} == {("platform", "warning")}
         assert "secret-path" not in str(result.daemon.lines)

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import msgspec
 import pytest
 
-from chaosd.config.model import Action, Select, TargetKind
+from chaosd.config.model import Action, BudgetMode, Select, TargetKind
 from chaosd.daemon.explain import explain
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.report import Evidence
@@ -346,6 +346,13 @@ def test_explain_names_all_obstacles_of_a_workload() -> None:
     codes = {"disruptionBudget", "outageNotAllowed", "dataLossNotAllowed"}
     assert {reason.code for reason in workload.reasons} == codes
     assert {it.code for it in report(scene).workloads[0].next_test.obstacles} == codes
+
+
+def test_a_budget_drill_is_not_planned_for_a_closed_budget() -> None:
+    scene, _ = begin(policy(schedule=SELDOM, pdb=BudgetMode.EXERCISE))
+    add(scene, "a", with_closed_budget)
+    scene.run(5)
+    assert report(scene).workloads[0].spared == "disruptionBudget"
 
 
 def test_explain_names_all_obstacles_of_a_node() -> None:

@@ -21,7 +21,7 @@ from chaosd.victims.etcd.placement import declared_pods
 from chaosd.victims.family import read_family
 from chaosd.victims.helper_owners import HelperOwners
 from chaosd.victims.pod.actions import lasting_action, pod_action
-from chaosd.victims.pod.base import Chosen
+from chaosd.victims.pod.base import Chosen, plan_kill
 from chaosd.victims.pod.drawn import (
     CAUSED_BY_KILL,
     DrawnWorkload,
@@ -31,7 +31,7 @@ from chaosd.victims.pod.drawn import (
     read_placed_pod_reasons,
     restart_reasons,
 )
-from chaosd.victims.pod.eviction import fence_unknown, refuse_unknown
+from chaosd.victims.pod.eviction import fence_unknown, refuse_unknown, removal_action
 from chaosd.victims.pod.recheck import recheck_step
 from chaosd.victims.pod.roles import read_roles
 from chaosd.victims.pod.siblings import read_standbys
@@ -188,7 +188,11 @@ class PodTarget(Target):
         witnesses = drawn.witnesses or WitnessSearch(self._reads)
         harms = partial(read_harms, self._reads, self._has_route, scope)
         chosen = Chosen(drawn, key, pod, container, budgets, siblings, witnesses, harms)
-        planned = action.plan(chosen)
+        if reasons and (policy.take or policy.pdb is BudgetMode.EXERCISE):
+            # Further pods can only be chosen from a workload that may lose the first.
+            planned = plan_kill(chosen, removal_action(policy.pdb))
+        else:
+            planned = action.plan(chosen)
         reasons = tuple(dict.fromkeys((*reasons, *planned.reasons)))
         return replace(planned, reasons=reasons, annotations=read_keys(drawn.workload))
 
