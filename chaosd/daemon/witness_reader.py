@@ -112,7 +112,17 @@ class WitnessReader:
         if members is None:
             return bool(desired)
         stayed = sum(not pod.deleting and pod.created <= since for pod in members.pods)
-        return stayed < (desired or members.workload.desired or 0)
+        if desired:
+            return stayed < desired
+        # Without its earlier size, new pods may as well be a scale-up.
+        is_replaced = bool(members.workload.desired) and not stayed
+        is_stopping = any(
+            (end := pod.metadata.deletion_timestamp)
+            and (end - since).total_seconds() > pod.grace_seconds
+            for pod in members.pods
+        )
+        is_rolling_out = members.workload.counts.rolling_out and stayed < len(members.pods)
+        return is_replaced or is_stopping or is_rolling_out
 
     def pause(self, seconds: float) -> None:
         self._network.pause(self.real(seconds))

@@ -123,6 +123,23 @@ def test_a_scale_up_excuses_no_loss() -> None:
     assert outcomes(scene) == [Outcome.FAILED]
 
 
+@pytest.mark.parametrize(
+    ("change", "fault"),
+    [(partial(scale, replicas=7), None), (roll_out, WitnessFault.CHANGED)],
+    ids=["scale-up", "rollout"],
+)
+def test_a_scale_up_excuses_no_loss_after_a_drain_either(change, fault) -> None:
+    """A node's kill doesn't record the sizes of its workloads."""
+    scene, process, script = scene_of(takes_node(deadline=timedelta(minutes=10)))
+    process.attempt(policy="nodes")
+    scene.run(150)
+    assert (only(scene).verdict, awaited_workloads(only(scene))) == ("recovered", frozenset())
+    change(scene)
+    script.lose(2, after=3)
+    scene.run(20)
+    assert (witnessed(scene).fault, witnessed(scene).lost) == (fault, 0 if fault else 2)
+
+
 @pytest.mark.parametrize("is_forgiven", [False, True])
 def test_the_rollout_of_a_fix_adds_nothing_to_the_loss_of_a_kill(is_forgiven: bool) -> None:
     scene, _, script = survived()

@@ -66,7 +66,8 @@ class WitnessSource(Protocol):
     def has_lost_pods(self, workload: str, since: datetime, desired: int | None) -> bool:
         """Whether fewer than ``desired`` of a workload's pods have stayed ``since`` then.
 
-        None stands for as many as it wants now. False if the workload can't be read.
+        Without that number, only a rollout or a pod that is still stopping shows it. False if the
+        workload can't be read.
         """
 
     def pause(self, seconds: float) -> None:
