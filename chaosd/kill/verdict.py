@@ -75,6 +75,9 @@ def find_recovery_time(
 ) -> datetime | None:
     """Return when it recovered: by the cluster, else ``now`` if chaosd was watching, else None."""
     last = intent.steps[-1] if intent.steps else None
+    # A workload can stay down after its pods are Ready, as when a finalizer keeps the victim.
+    if intent.verdict_at and recovery.since and recovery.since < intent.verdict_at:
+        return now
     if recovery.since is not None:
         # Those times are whole seconds on the clock of a node: what chaosd saw itself bounds them.
         earliest = down_at or (last.reserved_at if last else intent.reserved_at)

@@ -5,10 +5,11 @@ from datetime import timedelta
 from functools import partial
 
 import pytest
+from msgspec.structs import replace
 
 from chaosd.config.model import BudgetMode
 from chaosd.history.records import Kill
-from chaosd.kill.verdict import decide
+from chaosd.kill.verdict import decide, find_recovery_time
 from chaosd.ledger.ledger import Intent, Result, Verdict
 from chaosd.ledger.rules import forgive
 from chaosd.outputs.status import KillView
@@ -173,6 +174,15 @@ def test_a_recovery_without_timestamps_must_be_observed(gap: int, verdict: str) 
     decision = decide(intent, Recovery(whole=True), now, down_at, may_blame=True)
     assert decision.verdict is not None
     assert decision.verdict.word == verdict
+
+
+def test_a_new_leader_dates_no_healing_before_the_missed_deadline() -> None:
+    """The new pod was Ready early, but a finalizer kept the old one."""
+    (intent,) = ledgers.killed(ledgers.led(), ledgers.intent()).intents.values()
+    missed = replace(intent, verdict=Verdict.NOT_RECOVERED, verdict_at=intent.recover_by)
+    recovery = Recovery(whole=True, since=intent.reserved_at + timedelta(seconds=10))
+    now = intent.recover_by + timedelta(minutes=20)
+    assert find_recovery_time(missed, recovery, now, None) == now
 
 
 # ---- a kill whose answer was lost
