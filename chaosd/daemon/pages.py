@@ -229,7 +229,7 @@ class Pages:
         return self._render("why.html", "./", fields, code)
 
     def _manual(self, request: Request) -> Response:
-        name = request.path_params["name"]
+        name = request.path_params["name"] or "README.md"
         content = render_manual(name)
         if content is None:
             raise HTTPException(HTTPStatus.NOT_FOUND)

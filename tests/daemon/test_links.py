@@ -108,6 +108,7 @@ def test_a_backend_whose_caller_got_stuck_has_not_failed(tmp_path: Path) -> None
 def test_the_manual_is_served_and_no_other_file(tmp_path: Path) -> None:
     with served(tmp_path, started=False) as daemon:
         assert 'id="fix-the-caller"' in daemon.html("/docs/fixes.md")
+        assert 'href="fixes.md' in daemon.html("/docs/")
         assert 'href="../../static/' in daemon.html("/docs/maintainers/testing.md")
-        for name in ("nothing.md", "..%2fREADME.md", "%2e%2e/README.md", "/etc/passwd", ""):
+        for name in ("nothing.md", "..%2fREADME.md", "%2e%2e/README.md", "/etc/passwd"):
             assert daemon.get(f"/docs/{name}").status_code == 404
