@@ -124,6 +124,10 @@ def test_from_the_outage_to_the_confirmed_fix():
         [cause] = report.overview.causes
         assert cause.title == "frontend keeps calling hung pods of 3 services"
     assert not shop.report("shop").overview.causes
+    [blocked] = shop.report().overview.blocked
+    assert (blocked.code, sorted(blocked.workloads)) == ("failed", BACKENDS)
+    [obstacle] = shop.report(CART).workloads[0].next_test.obstacles
+    assert (obstacle.code, f"chaosd forgive {FRONTEND}" in obstacle.why) == ("stuckCaller", True)
 
     shop.release()
     assert len(shop.freeze_all()) == 1

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from chaosd.kill.survey import is_idle
 from chaosd.outputs.status import PolicyNow, State, Status
 from chaosd.text import several
 from chaosd.victims.kinds import kind_of
@@ -32,7 +33,9 @@ def headline(status: Status) -> str:
     able = [policy for policy in status.policies if policy.able]
     if all(policy.no_victim for policy in able) and (no_victim := able[0].no_victim):
         return f"{_who_can_be_killed(able)}, but {no_victim.summary}"
-    return _who_can_be_killed([policy for policy in able if not policy.no_victim])
+    # One that only waits for a cooldown may find a victim at its next attempt.
+    busy = [it for it in able if not (it.surveyed_at and is_idle(it.candidates))]
+    return _who_can_be_killed(busy)
 
 
 def _who_can_be_killed(policies: Sequence[PolicyNow]) -> str:
