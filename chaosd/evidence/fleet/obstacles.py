@@ -6,7 +6,7 @@ eviction, but nobody checked its data. It is counted under "not tested for data 
 witness)". A *witness* is the owner's own test client.
 
 ``Unjudged`` is why a kill was neither a pass nor a failure, and :func:`why_unjudged` picks it from
-a workload's newest kill. ``Spared`` is why there is no kill at all. ``PHRASES`` words both for the
+a workload's newest kill. ``PHRASES`` words it for the
 report's overview.
 """
 
@@ -19,7 +19,6 @@ from chaosd.evidence.outcome import Outcome
 from chaosd.evidence.tested_container import Tested
 from chaosd.evidence.workload_assessment import WorkloadAssessment
 from chaosd.ledger.shown import CheckCause, Served
-from chaosd.reasons import Spared
 
 
 class Unjudged(StrEnum):
@@ -39,7 +38,7 @@ class Unjudged(StrEnum):
     OTHERS_FAILED = "othersFailed"
 
 
-PHRASES: dict[Unjudged | Spared, str] = {
+PHRASES: dict[Unjudged, str] = {
     Unjudged.NO_SERVICE: "without a Service to test (run a witness)",
     Unjudged.WORKER: "whose jobs weren't tested (run a witness)",
     Unjudged.NO_WITNESS: "not tested for data loss (run a witness)",
@@ -52,17 +51,6 @@ PHRASES: dict[Unjudged | Spared, str] = {
     Unjudged.FORGIVEN: "whose failed recovery was withdrawn with chaosd forgive",
     Unjudged.ONLY_RECOVERY: "only known to become Ready again",
     Unjudged.STUCK_CALLER: "waiting for a fix in a calling service",
-    Spared.NOT_OPTED_IN: "not opted in",
-    Spared.VETOED: "opted out or paused",
-    Spared.NOT_SELECTED: "selected by no policy",
-    Spared.ACTION_NOT_ACCEPTED: "excluded by chaosd.io/actions",
-    Spared.BAD_ANNOTATION: "with an invalid annotation",
-    Spared.PROTECTED: "marked as critical or not to be disrupted",
-    Spared.TOO_FEW_REPLICAS: "with too few replicas",
-    Spared.UNSUITED: "unsuited to the policy's action or deadline",
-    Spared.NO_CONSENT: "that could lose data or jobs (run a witness, or ask for consent)",
-    Spared.DISRUPTION_BUDGET: "whose disruption budget allows no eviction",
-    Spared.CHECK_FAILS: "whose test requests failed even without a kill",
 }
 """Each obstacle in words that follow a number of services, as in "12 not opted in"."""
 NEEDS_WITNESS = (Unjudged.NO_SERVICE, Unjudged.WORKER, Unjudged.NO_WITNESS)

@@ -17,6 +17,7 @@ from chaosd.evidence.weakness_table import PROBE_FAILED, WEAKNESSES
 from chaosd.outputs.metrics.evidence_series import list_evidence
 from chaosd.outputs.pages.matrix import Rows, Selection, lay_out, select_evidence
 from chaosd.outputs.pages.page import text
+from chaosd.reasons import Spared
 from tests.daemon.reading import Page
 from tests.evidence.fleets import draw_fleet
 from tests.evidence.kills import NOW
@@ -71,7 +72,7 @@ def test_the_fleets_have_every_kind_of_count() -> None:
 
 def test_no_two_groups_can_have_the_same_name() -> None:
     causes = WEAKNESSES.keys() - {PROBE_FAILED}  # only a kill's own page lists that
-    names = [*causes, *PHRASES, "fixed", "risks", "oldLosses", "witnesses", "recovered"]
+    names = [*causes, *PHRASES, *Spared, "fixed", "risks", "oldLosses", "witnesses", "recovered"]
     names.append("suspects")
     assert [name for name, count in Counter(names).items() if count > 1] == []
 
