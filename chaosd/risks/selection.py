@@ -222,8 +222,8 @@ class Selection:
         answered = []
         for service in judged:
             next_test, spared = self._answers.get(service.workload, Answer())
-            if not spared and service.failing_check and next_test.answer == "unknown":
-                spared = Spared.CHECK_FAILS
+            if not spared and next_test.answer == "unknown":
+                spared = service.spared
             self.unexamined += next_test.answer == "likely"
             answered.append(replace(service, next_test=next_test, spared=spared))
         return answered

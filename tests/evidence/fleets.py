@@ -40,10 +40,12 @@ def draw_fleet(random: Random, size: int) -> Evidence:
         revisions,
         nightly={name: (RISK,) for name in names if random.random() < 0.5},
         witnesses=[name for name in names if random.random() < 0.1],
-        profiles={name: Profile(chart="base", spared=random.choice(_SPARED)) for name in names},
+        profiles={name: Profile(chart="base") for name in names},
     )
+    spared = {name: random.choice(_SPARED) for name in names}
     owners = Owners({name: owner for name in names if (owner := random.choice(_OWNERS))})
-    return judge_workloads(running, kills, NOW, find_owners=lambda _: owners)
+    evidence = judge_workloads(running, kills, NOW, find_owners=lambda _: owners)
+    return evidence.only([replace(it, spared=spared.get(it.workload)) for it in evidence.workloads])
 
 
 def _draw_kill(random: Random, name: str, caller: str) -> Kill:

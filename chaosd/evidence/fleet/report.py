@@ -44,7 +44,7 @@ from chaosd.evidence.stuck_callers import StuckCallers
 from chaosd.evidence.weakness_table import LOSES_DATA
 from chaosd.evidence.witness import weakness_of_loss
 from chaosd.evidence.wording.checks.table import what_counts
-from chaosd.evidence.workload_assessment import WorkloadAssessment, since_last_change
+from chaosd.evidence.workload_assessment import since_last_change
 from chaosd.findings import Finding
 from chaosd.history.answer import Place
 from chaosd.history.kinds import nouns
@@ -73,8 +73,6 @@ _WORST_FIRST = (
 )
 _MANY_SURVIVALS = 5
 """From so many survivals on, only the age of the last test decides a workload's place."""
-_DECIDED_BY_PODS = (Spared.NOT_OPTED_IN, Spared.NOT_SELECTED)
-"""Reasons to spare a workload that its pods' labels can overrule. The report reads no pods."""
 _NOTHING_UNKNOWN: Mapping[str, str] = {}
 """Shared, because 30,000 empty dicts take 2 MiB."""
 
@@ -261,8 +259,6 @@ class Profile(Struct, frozen=True, gc=False):
     created: datetime = LONG_AGO
     chart: str | None = None
     """The Helm chart that the workload was made from."""
-    spared: Spared | None = None
-    """Why no policy kills the workload as it is; None if one may."""
 
 
 class Running(Struct, frozen=True):
@@ -468,21 +464,10 @@ def _judge_workload(workload: str, owner: str | None, running: Running, past: _K
         risks=len(risks),
         risk_findings=tuple(it for it in running.findings if it.about == workload) if risks else (),
         unjudged=None if others else progress.unjudged,
-        spared=_why_spared(profile, newest, has_failing_check=workload in running.failing_checks),
+        spared=Spared.CHECK_FAILS if workload in running.failing_checks else None,
         status_changes=running.statuses.correct(workload, changes),
     )
     return with_caller_fixes(judgement, past.stuck.in_revisions(running.workloads), running.zone)
-
-
-def _why_spared(
-    profile: Profile, newest: WorkloadAssessment | None, *, has_failing_check: bool
-) -> Spared | None:
-    """Return why a workload gets no kills as it is; None if it may get some."""
-    # If a policy has drawn it nevertheless, the labels of its pods must have opted it in.
-    was_drawn = newest is not None or has_failing_check
-    if profile.spared and not (was_drawn and profile.spared in _DECIDED_BY_PODS):
-        return profile.spared
-    return Spared.CHECK_FAILS if has_failing_check else None
 
 
 def _with_earlier_statuses(

@@ -40,13 +40,14 @@ def judge_company(services: int, now: datetime) -> Evidence:
     """Nine in ten services have met four kinds of failure. Three charts have a weakness."""
     dice = random.Random(1)
     revisions = {}
-    profiles = {}
+    profiles, spared = {}, {}
     kills: list[Kill] = []
     for number in range(services):
         name = f"{dice.choice(NAMESPACES)}/Deployment/app-{number}"
         chart = dice.choice(_CHARTS)
         is_tested = number % 10 != 0
-        profiles[name] = Profile(chart=chart, spared=None if is_tested else dice.choice(_SPARED))
+        profiles[name] = Profile(chart=chart)
+        spared[name] = None if is_tested else dice.choice(_SPARED)
         weakness = _WEAKNESS_OF_CHART.get(chart or "")
         revisions[name] = _FIXED if weakness and dice.random() < 0.4 else _FIRST
         if is_tested:
@@ -54,7 +55,10 @@ def judge_company(services: int, now: datetime) -> Evidence:
     kills.sort(key=lambda kill: kill.at, reverse=True)
     evidence = judge_workloads(Running(revisions, profiles=profiles), kills, now)
     rounds = (Round("evictions", FailureKind.EVICT, services, 75, 7 * services / 75),)
-    owned = [replace(each, owner=dice.choice(OWNERS)) for each in evidence.workloads]
+    owned = [
+        replace(each, owner=dice.choice(OWNERS), spared=spared[each.workload])
+        for each in evidence.workloads
+    ]
     return replace(evidence, rounds=rounds).only(owned)
 
 
