@@ -37,7 +37,10 @@ def examine_victim(
         screen = PodScreen(scope, ledger, guards, past.spare_reasons, measured)
         scope = replace(scope, screen=screen)
     examined = target.examine(scope, victim)
-    if scope.wants_all_reasons and examined.victim:
+    # The guards send requests, which nobody has allowed for a victim that was left out on purpose.
+    groups = (reason.facts.spared for reason in examined.reasons)
+    is_left_out = any(group and group.is_intended for group in groups)
+    if scope.wants_all_reasons and examined.victim and not is_left_out:
         # The guards say nothing about a victim that already has a reason against it.
         guarded = guards.apply(scope, replace(examined, reasons=()), ledger)
         earlier = past.victim_reasons(workload, examined)
