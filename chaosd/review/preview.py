@@ -108,7 +108,9 @@ class Preview:
                 return examined
         if not refused:  # a plug-in's candidate may have no victim
             return Examined((Reason(Code.GONE, "it has no victims"),))
-        return min(refused, key=lambda it: (is_lasting(it.reasons), is_never_meant(it.reasons[0])))
+        # Under `member: leader`, a follower's reasons say nothing about the next attempt.
+        meant = [it for it in refused if not any(map(is_never_meant, it.reasons))]
+        return min(meant or refused, key=lambda it: is_lasting(it.reasons))
 
     def spare_reasons(
         self, scope: Scope, workloads: Sequence[str], revision: Revision = UNKNOWN
