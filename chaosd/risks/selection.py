@@ -130,16 +130,15 @@ class Selection:
         reason = Reason(Code.NOT_OPTED_IN, f"it lacks the label {opt_in.label}={opt_in.value}")
         return answer_for([Objections(self._deciding[0], (reason,))])
 
-    def add(self, workload: Workload) -> Spared | None:
-        """Judge a service without its pods, and say why if no policy takes it."""
+    def add(self, workload: Workload) -> None:
+        """Judge a service without its pods."""
         name = str(workload.key)
         namespace = self._namespaces.get(workload.namespace)
         if not self._filters:
-            return None
+            return
         if namespace is None:
             self.has_all_namespaces = False
-            return None
-        if self.has_opted_in(workload):
+        elif self.has_opted_in(workload):
             with suppress(CallFailed):  # its answer stays unknown
                 by_policy = [*self._screen(workload, namespace)]
                 self._note(name, by_policy)
@@ -148,7 +147,6 @@ class Selection:
                     self._meant[name] = meant
         else:
             self._answers[name] = self._without_label
-        return self._answers.get(name, Answer()).spared
 
     def _screen(self, workload: Workload, namespace: Object) -> Iterator[Objections]:
         """Yield what each policy can tell without a request of its own. Raises CallFailed."""
@@ -222,7 +220,7 @@ class Selection:
         answered = []
         for service in judged:
             next_test, spared = self._answers.get(service.workload, Answer())
-            if not spared and next_test.answer == "unknown":
+            if not (spared or next_test.policies):
                 spared = service.spared
             self.unexamined += next_test.answer == "likely"
             answered.append(replace(service, next_test=next_test, spared=spared))
@@ -287,9 +285,11 @@ class Selection:
         stuck: Reasons = ()
         if drawn and _stays_unready(drawn, self._now, policy.deadline):
             stuck += tuple(reason for reason in reasons if reason.code is Code.NOT_ALL_READY)
-        if failing_check:
-            detail = f"test requests failed even without a kill ({failing_check})"
-            stuck += (Reason(Code.CHECK_FAILS, detail),)
+        is_told = any(reason.code is Code.CHECK_FAILS for reason in reasons)
+        # It doesn't last: a later attempt tries the check again, and kills if that passes.
+        if failing_check and policy.shutdown_probe and not is_told:
+            detail = f"at the last attempt, its check failed without a kill ({failing_check})"
+            reasons += (Reason(Code.CHECK_FAILS, detail),)
         decided = tuple(reason for reason in reasons if reason.code not in UNDECIDED)
         has_read_witness = all(claim.workload in examined.witnesses for claim in examined.claims)
         is_complete = has_read_witness and len(decided) == len(reasons)

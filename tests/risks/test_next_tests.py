@@ -8,11 +8,13 @@ from typing import Any, NamedTuple
 import msgspec
 import pytest
 
-from chaosd.config.model import Action, BudgetMode, Select, TargetKind
+from chaosd.config.model import Action, BudgetMode, LeaderKeys, Select, TargetKind
 from chaosd.daemon.explain import explain
 from chaosd.evidence.fleet.judged_workload import Judgement
 from chaosd.evidence.fleet.report import Evidence
 from chaosd.history.answer import Place
+from chaosd.k8s.selector import Selector
+from chaosd.ledger.failing_checks import with_failure
 from chaosd.ledger.rules import note_forgiven
 from chaosd.ledger.shown import Method, Served, ServiceCheck, Shown
 from chaosd.ledger.witness_rules import forgive_loss
@@ -304,6 +306,48 @@ def test_a_cooldown_is_no_obstacle_and_hides_none() -> None:
     annotate({"chaosd.io/ignore-risks": "no-probes"})(scene, "a")
     scene.run(5)
     assert "imageWithdrawn" in page(scene, name)
+
+
+@pytest.mark.parametrize("draw", ["evidence", "random"])
+def test_a_check_that_failed_once_is_tried_again_by_itself(draw: str) -> None:
+    scene, process = begin(policy(schedule=SELDOM, draw=draw))
+    name = add(scene, "a", deployment())
+    scene.run(5)
+    checks = with_failure({}, name, "web", "it answered 503", scene.now())
+    scene.rewrite(lambda ledger: msgspec.structs.replace(ledger, failing_checks=checks))
+    (entry,) = report(scene).workloads
+    assert (entry.spared, entry.next_test.answer) == ("checkFails", "notNow")
+    assert [(it.code, it.lasts) for it in entry.next_test.obstacles] == [("checkFails", False)]
+    assert process.attempt(workload=name).result == "killed"
+
+
+def test_a_follower_does_not_hide_what_spares_the_leader() -> None:
+    leader = LeaderKeys(labels=Selector.parse("role=primary"))
+    scene, process = begin(policy(schedule=SELDOM, member="leader", leader=leader))
+    name = add(scene, "a", TROUBLES["host-path"].make)
+    scene.run(10)
+    with scene.cluster.edit("pods", "a", "app-1") as pod:
+        pod["metadata"]["labels"]["role"] = "primary"
+    assert process.attempt(workload=name).result == "skipped"
+    next_test = report(scene).workloads[0].next_test
+    assert [it.code for it in next_test.obstacles] == ["dataLossNotAllowed"]
+    assert next_test.answer == "no"
+
+
+@pytest.mark.parametrize("labels", [{}, {LABEL: "false"}], ids=["unasked", "veto"])
+def test_no_witness_is_read_for_a_workload_that_was_left_out(labels: dict[str, str]) -> None:
+    scene, process, witness = witnesses.scene_of()
+    witness.safe = False
+    with scene.cluster.edit(witnesses.SETS, "shop", "db") as item:
+        del item["metadata"]["labels"][LABEL]
+        item["metadata"]["labels"] |= labels
+    scene.run(2)
+    reader = process.connection
+    explanation = explain(
+        witnesses.DB, reader, scene.configuration, scene.ledger(), {"web": ()}, {}
+    )
+    (workload,) = explanation.policies[0].workloads
+    assert {reason.code for reason in workload.reasons} - {"vetoed"} == {"notOptedIn"}
 
 
 def test_no_test_is_promised_during_a_dry_run_or_a_halt() -> None:
