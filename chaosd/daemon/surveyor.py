@@ -37,6 +37,8 @@ _LEAD_TIME = timedelta(minutes=1)
 """How long before an attempt to count. Just after one, its own victim would distort the counts."""
 _COUNT_EVERY = timedelta(hours=1)
 _CONFIRM_EVERY_SECONDS = 300.0
+_PAUSE_PER_CANDIDATE = 2.0
+"""In seconds, between two surveys of a policy that has nothing to kill."""
 _MAX_CONFIRMED = 20
 """Of all policies together. Other refusals are forgotten, so a count errs on the high side."""
 _MAX_CONFIRM_SECONDS = 20.0
@@ -101,8 +103,12 @@ class Surveyor:
         if policy not in self._checked:
             return True
         known = context.work.surveys.get(policy.name)
-        is_old = context.clock.boot() - self._checked[policy] >= _CONFIRM_EVERY_SECONDS
-        return is_old and known is not None and is_idle(known.counts)
+        if known is None or not is_idle(known.counts):
+            return False
+        # A survey's cost grows with the cluster, and a policy may stay idle for months.
+        pause = max(_CONFIRM_EVERY_SECONDS, sum(known.counts.values()) * _PAUSE_PER_CANDIDATE)
+        age = context.clock.boot() - self._checked[policy]
+        return age >= min(pause, _COUNT_EVERY.total_seconds())
 
     def _count(
         self,

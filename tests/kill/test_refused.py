@@ -126,3 +126,21 @@ def test_a_policy_without_candidates_takes_no_turns_in_the_forecast():
     scene.run(301)
     surveyor.step()
     assert planned() == {"shop": 5, "logging": 5}
+
+
+@pytest.mark.slow
+def test_an_idle_policy_surveys_a_large_cluster_less_often():
+    def fill(cluster):
+        for number in range(200):
+            scenarios.deployment(cluster, "shop", f"w{number}", 0, opt_in=True)
+
+    def surveys_after(seconds):
+        scene.run(seconds)
+        scene.asked()
+        surveyor.step()
+        return any(request.path.endswith("/deployments") for request in scene.asked())
+
+    scene = Scene(configured(policy(schedule=Cron("0 3 1 1 *"))), fill)
+    process = scene.leader(without=("plan",))
+    surveyor = Surveyor(process.connection, process.context)
+    assert [surveys_after(seconds) for seconds in (5, 310, 600)] == [True, False, True]
