@@ -202,6 +202,10 @@ class Judgement(Struct, frozen=True, rename="camel"):
         """Whether the workload has this owner. A namespace owns its workloads that name none."""
         return owner in (self.owner_as_typed, self.owner_or_namespace)
 
+    def is_failed_by_caller(self, kind: FailureKind) -> bool:
+        """Whether the failures of this kind are a stuck caller's, who has to fix them."""
+        return self.unjudged is Unjudged.STUCK_CALLER and facts_of(kind.action).hangs
+
     def is_fixed_since(self, kind: FailureKind) -> bool:
         """Whether a kill has confirmed a fix for this kind of failure, and none of it is open."""
         # A freeze can also fail through a caller, whose fix must be confirmed too.
