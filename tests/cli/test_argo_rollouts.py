@@ -1,5 +1,7 @@
 """What the commands say of an Argo Rollout."""
 
+from datetime import timedelta
+
 import msgspec
 import pytest
 
@@ -41,9 +43,9 @@ def test_explain_names_the_deployment_that_vetoes(shop, ask, target):
 
 def record_kill(shop):
     drawn = read_workload(ClusterClient(shop.connection.api), WorkloadKey.parse(PAY))
-    ended = dict.fromkeys(("settled_at", "verdict_at", "closed_at"), shop.now)
+    ended = dict.fromkeys(("settled_at", "verdict_at", "closed_at"), shop.now - timedelta(hours=1))
     outcome = {"steps": (), "result": Result.KILLED, "verdict": Verdict.RECOVERED, **ended}
-    kill = shop.intent(-50, workload=PAY, revision=revision_of(drawn.workload), **outcome)
+    kill = shop.intent(-3650, workload=PAY, revision=revision_of(drawn.workload), **outcome)
     shop.write(shop.holding(kill))
 
 

@@ -29,7 +29,7 @@ NAMES = {
     "Victim": set(Victim.__struct_fields__),
     "Undo": {"node", "uid", "value"},
     "Role": {"leader", "lease", "holder", "labels"},
-    "Revision": {"release", "setup", "stable_setup"},
+    "Revision": {"release", "setup", "stable_setup", "template_hash"},
     "Leader": {"holder"},
     "CutAim": {"dependency", "peers", "container_id", "pod_ip"},
 }

@@ -11,6 +11,7 @@ import msgspec
 from msgspec import inspect
 
 import chaosd
+from chaosd.history.revision import FullSpec, FullTemplate
 from chaosd.k8s.meta import Record
 
 _NOT_READERS = ("chaosd.sandbox", "chaosd.helper")
@@ -78,7 +79,10 @@ def _walk(
     elif isinstance(info, inspect.StructType) and above.count(info.cls) < 2:
         for field in info.fields:
             below = f"{path}.{field.encode_name}".lstrip(".")
-            yield from _walk(field.type, below, (*above, info.cls))
+            # This one is hashed as plain JSON first, and then decoded.
+            is_template = (info.cls, field.name) == (FullSpec, "template")
+            kind = inspect.type_info(FullTemplate) if is_template else field.type
+            yield from _walk(kind, below, (*above, info.cls))
 
 
 @cache

@@ -735,6 +735,7 @@ NOT_WRITABLE: Mapping[str, str] = {
     r"metadata\.(uid|resourceVersion|generation|creationTimestamp|deletionTimestamp)": (
         "the API server sets it"
     ),
+    r".*template\.digest": "chaosd sets it",
     r"templateSource(\..*)?": "chaosd sets it",
     r"(against|knownAs|unseen)(\..*)?": "chaosd sets it, and the API server drops unknown fields",
     r"broken|keptForBroken": "chaosd sets it on a budget that it has read",
