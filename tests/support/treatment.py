@@ -40,6 +40,7 @@ def treatment_of(workload: Workload) -> Treatment:
     selection = Selection(
         rules.scope.configuration, namespaces, _NO_BUDGETS, NOW, lambda _: preview
     )
-    spared = selection.add(workload)
+    selection.add(workload)
+    spared = selection._answers[str(workload.key)].spared
     step = tell_refusal(workload.key, reasons[0]).next_step if reasons else None
     return Treatment(bool(surveyed.rates), spared, step)

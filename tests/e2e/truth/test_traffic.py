@@ -174,4 +174,4 @@ def test_two_faulty_backends_of_one_caller_are_suspects_after_one_kill_each(
         counted += caller["errors"]
     assert counted == pytest.approx(len(met.failed_at), rel=0.2)
     assert not entries[CART.key(chaosd.shop)]["toFix"]
-    assert "2 in whose test other Services had errors" in text
+    assert "Suspects:\n  2 in whose evictions other Services had errors" in text
