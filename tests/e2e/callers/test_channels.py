@@ -93,7 +93,8 @@ def test_keepalive_alone_does_not_fix_grpc_js(chaosd: Release) -> None:
     assert (redialed.kill["outcome"], redialed.callers[0]["conduct"]) == ("recovered", "letGo")
     assert shop.count_healthy_and_fixed() == (0, 0)
 
-    # The retest isn't used up, so this needs no `chaosd forgive`.
+    # The redial was an outage, and has used up the one retest.
+    chaosd.run("forgive", CART.key(chaosd.shop))
     shop.release(CART, "shipping-peers:8080", "documented")
     shop.add_witness(SHIPPING, CART)
     fixed = shop.freeze(SHIPPING, is_called=True)
