@@ -6,6 +6,7 @@ from datetime import datetime
 
 from chaosd.config.model import Configuration, OptIn
 from chaosd.daemon.wiring import Connection
+from chaosd.evidence.completeness import kills_being_measured
 from chaosd.evidence.fleet.weekly_kills import count_weeks
 from chaosd.history.answer import Place, read_known
 from chaosd.k8s.meta import Object
@@ -80,12 +81,14 @@ class EvidenceWatch:
 
     def _inputs_of(self, ledger: Ledger) -> Mapping[str, object]:
         """What the evidence depends on, of what this process knows without a request."""
+        # A result that was pending can also arise from the end of the wait.
+        measuring = kills_being_measured(ledger, self._context.clock.now())
         judged = (intent for intent in ledger.all_intents() if intent.verdict)
         return {
             "configuration": self._context.loaded.fingerprint,
             "forgiven": ledger.forgiven,
             "nightly scan": self._context.night.risks.at,
-            **{intent.id: (intent.verdict, intent.shown) for intent in judged},
+            **{it.id: (it.verdict, it.shown, it.id in measuring) for it in judged},
         }
 
     def _read(self, configuration: Configuration, ledger: Ledger) -> EvidenceSeries:

@@ -78,6 +78,9 @@ def test_it_reads_after_the_first_scrape_after_a_kill_and_when_the_figures_are_o
     world.daemon.process.timetable.attempts.run_slot(Slot("web", "*", world.now()))
     world.pass_time(60)
     assert world.reads()
+    assert "web" in world.opt_ins()  # its result waits for a measurement, which never comes
+    world.pass_time(300)
+    assert world.reads()
     assert "web" not in world.opt_ins()
     assert world.metrics.get_sample_value("chaosd_workloads", {"status": "unmeasured"}) == 1
 
