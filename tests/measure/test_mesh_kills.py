@@ -1,5 +1,6 @@
 """Complete kills in the sandbox, of pods behind a stand-in for a mesh's native sidecar."""
 
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -55,8 +56,9 @@ def tell(kills: Kills, *, needs_pods: bool = False) -> tuple[Account, Shown]:
     with kills.site, kills.daemon:
         results = (kills.next() for _ in range(4))
         shown = next(shown for shown in results if not is_spoiled(shown))
-        kills.site.until(lambda: all(intent.verdict for intent in kills.site.intents()))
-        account = tell_intent(max(kills.site.intents(), key=lambda intent: intent.reserved_at))
+        killed = partial(kills.site.intents, result="killed")  # a stalled attempt sends nothing
+        kills.site.until(lambda: all(intent.verdict for intent in killed()))
+        account = tell_intent(max(killed(), key=lambda intent: intent.reserved_at))
         return account, shown
 
 

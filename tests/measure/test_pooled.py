@@ -190,7 +190,8 @@ def test_a_weakness_is_found_patched_and_confirmed(tmp_path, code, fill):
         roll_out(kills.site.cluster, found.weaknesses[0].remedy)
         assert not kill_until(kills, lambda shown: code in shown.passed).weaknesses
         until(lambda: all(intent.closed_at for intent in kills.site.intents()))
-        intents = sorted(kills.site.intents(), key=lambda intent: intent.reserved_at, reverse=True)
+        killed = kills.site.intents(result="killed")  # a stalled attempt sends nothing
+        intents = sorted(killed, key=lambda intent: intent.reserved_at, reverse=True)
     assessed = [assess_intent(intent).workloads[WEB] for intent in intents]
     assert [fixed.code for fixed in Progress(assessed, assessed[0].revision).fixed] == [code]
     if code == ORDER:
