@@ -71,6 +71,12 @@ def test_only_a_full_drain_clears_the_failure_of_one(drains, standing):
     assert ((WEB, FailureKind.DRAIN) in open_failures(kills)) is (standing is not Standing.FIXED)
 
 
+def test_the_failures_of_a_full_and_a_partial_drain_are_both_told():
+    kills = [drain(day, words) for day, words in enumerate(["full fails a", "partial fails a"])]
+    progress = Progress.of_kills(WEB, kills, START + timedelta(days=9))
+    assert len([*progress.weaknesses("UTC")]) == 2
+
+
 @pytest.mark.parametrize(
     ("drains", "is_earned"),
     [

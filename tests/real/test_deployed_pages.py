@@ -49,10 +49,11 @@ def test_was_it_chaosd_answers_with_the_charts_permissions(
         assert kill.workload in read(daemon, "/workloads", target=kill.workload)
         assert f"{shop.name}/Deployment/{quiet}" in read(daemon, "/why", target=quiet, at="now")
 
-        pod = shop.pod(quiet)
-        node = visit(daemon, "/why", target=pod["spec"]["nodeName"], at="now")
+        assert "chaosd hit" in read(daemon, "/why", target=kill.victim.node, at="now")
+        other = "node-b" if kill.victim.node == "node-a" else "node-a"
+        node = visit(daemon, "/why", target=other, at="now")
         if is_namespaced:
             assert "lacks permission to list nodes" in Page(node.text).words
         else:
-            assert f"Node/{pod['spec']['nodeName']}" in Page(node.text).words
+            assert f"Node/{other}" in Page(node.text).words
             assert (node.status_code, chaosd.denied()) == (200, [])
