@@ -219,7 +219,9 @@ def _pages(
 async def _get(app: Any, paths: list[str]) -> dict[str, httpx.Response]:
     transport = httpx.ASGITransport(app)
     headers = {"Accept": "text/html"}
-    async with httpx.AsyncClient(transport=transport, base_url="http://localhost") as client:
+    async with httpx.AsyncClient(
+        transport=transport, base_url="http://localhost", follow_redirects=True
+    ) as client:
         return {path: await client.get(path, headers=headers) for path in paths}
 
 
