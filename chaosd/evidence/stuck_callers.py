@@ -209,20 +209,20 @@ class StuckCallers:
 
     def _add(self, freeze: PastFreeze) -> None:
         """Retest the stays at a backend with its next freeze, and add that freeze's own."""
-        found = {stay.caller: stay for stay in find_stays(freeze)}
+        new_stays = {stay.caller: stay for stay in find_stays(freeze)}
         for pair in self._by_backend.get(freeze.backend, {}).values():
             pair[:] = (_reopen_if_rolled_back(stay, freeze) for stay in pair)
         for stay in self.at_backend(freeze.backend, *Standing):
             if not stay.standing.is_settled:
                 self.retest_ids.add(freeze.id)
-            if again := found.get(stay.caller) or stay.after_redial(freeze):
+            if again := new_stays.get(stay.caller) or stay.after_redial(freeze):
                 # The new stay must remember whether the retest is used up.
-                found[stay.caller] = replace(again, retested_at=_find_last_retest(stay, freeze))
+                new_stays[stay.caller] = replace(again, retested_at=_find_last_retest(stay, freeze))
         for caller, pair in self._by_backend.get(freeze.backend, {}).items():
             pair[:] = (_retest(stay, freeze) for stay in pair)
             if pair[-1].confirmed_by is freeze:
                 self._free_other_backends(caller, freeze.backend, pair[-1].cleared_in)
-        for caller, stay in found.items():
+        for caller, stay in new_stays.items():
             pair = self._by_backend.setdefault(freeze.backend, {}).setdefault(caller, [])
             pair[:] = [*pair, stay][-_MAX_STAYS:]
             self._by_caller.setdefault(caller, {})[freeze.backend] = pair

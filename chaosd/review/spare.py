@@ -183,8 +183,9 @@ def spare_reasons(
             alike.setdefault(harm, []).append(heeded)
     for newest, *older in alike.values():
         # The newest tells the story. But a release gets no retest if any of them has had one.
-        told = replace(newest, is_retested=any(it.is_retested for it in (newest, *older)))
-        yield Reason(_choose_code(told), f"{workload} {told.summary}. {_advise(workload, told)}")
+        failure = replace(newest, is_retested=any(it.is_retested for it in (newest, *older)))
+        advice = _advise(workload, failure)
+        yield Reason(_choose_code(failure), f"{workload} {failure.summary}. {advice}")
 
 
 def _choose_code(failure: Failure) -> Code:

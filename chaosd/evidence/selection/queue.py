@@ -293,8 +293,9 @@ class Turns:
         finding goes first.
         """
         times = [self._group_retests.get(group, 0) for group in _list_groups(workload, chart)]
-        found = (tracked.at.timestamp() for tracked in self._state_of(workload).unsettled.findings)
-        return change, max(times), min(times), max(found, default=0)
+        findings = self._state_of(workload).unsettled.findings
+        newest_finding_at = max((tracked.at.timestamp() for tracked in findings), default=0)
+        return change, max(times), min(times), newest_finding_at
 
 
 def _list_groups(workload: str, chart: str | None) -> list[tuple[str, str]]:
